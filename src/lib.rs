@@ -88,6 +88,7 @@ pub mod id;
 pub mod lease;
 pub mod limits;
 pub mod machine;
+pub mod member;
 pub mod membership;
 mod mergeable;
 pub mod node;
@@ -115,6 +116,11 @@ pub mod __private {
 
     pub mod council {
         pub use crate::council::member::*;
+    }
+
+    #[cfg(feature = "alloc")]
+    pub mod sandbox {
+        pub use crate::member::sandbox::*;
     }
 
     pub mod wiring {

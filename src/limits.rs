@@ -239,6 +239,16 @@ pub const ACTORS: usize = 256;
 #[cfg(not(feature = "alloc"))]
 pub const ACTORS: usize = 16;
 
+/// The most bytes of a command of a [`Member`](crate::member::Member). Without an allocator, `QUORATE_COMMAND` chooses it, from 48 to 512.
+pub const COMMAND: usize =
+    by_backend(64 << 10, chosen(option_env!("QUORATE_COMMAND"), 128, 48, 512));
+
+/// The most bytes of a frame of a [`Member`](crate::member::Member).
+pub const FRAME: usize = by_backend(1 << 20, 1_232);
+
+/// The most bytes of a message that travels in several frames.
+pub(crate) const MESSAGE: usize = by_backend(16 << 20, 16 << 10);
+
 /// The most bytes of the signed requests at one position of a council.
 pub(crate) const PAYLOAD: usize = if cfg!(feature = "alloc") { 256 << 10 } else { 4 << 10 };
 

@@ -14,7 +14,7 @@ use crate::pbft::{Checkpoint, Stable, Statement, ViewChange, is_quorum, primary_
 pub type Attestation<'a, P> = (Statement<'a>, Slot, &'a P);
 
 /// The part of a council's configuration that says which certificates are sound.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Bounds {
     /// The members.
     pub members: Members,

@@ -64,6 +64,12 @@ impl<S: StateMachine> Council<S> {
         self.step_pbft(now, pbft::Input::Executed(&done), out)
     }
 
+    /// The part of a snapshot that the state machine has written.
+    pub(crate) fn state_in(mut snapshot: &[u8]) -> Result<&[u8], Malformed> {
+        <(Index, crate::id::EntryId, crate::hlc::Stamp)>::decode(&mut snapshot)?;
+        Answers::<S::Response>::decode(&mut snapshot).map(|_| snapshot)
+    }
+
     fn load_state(&mut self, checkpoint: Checkpoint, mut bytes: &[u8]) -> Result<(), Malformed> {
         let bytes = &mut bytes;
         let executed = Index::decode(bytes)?;

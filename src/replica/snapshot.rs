@@ -115,6 +115,12 @@ impl<S: StateMachine> Replica<S> {
         next.map_or(&[], |next| &next.bytes)
     }
 
+    /// The snapshot that the host has been told to store, while the log does not begin there.
+    pub(crate) fn pending_bytes(&self) -> Option<(Snapshot, &[u8])> {
+        let whole = self.pending_snapshot.as_ref().filter(|it| it.is_intact());
+        whole.map(|it| (it.snapshot, &*it.bytes))
+    }
+
     /// Takes a snapshot, so that the log can be compacted. This happens when the log has reached half of its
     /// limit of entries, runs or configuration changes, and enough of these are applied; or when a follower's
     /// log is nearly full. It does not happen while another snapshot is being received or stored. While one

@@ -8,6 +8,8 @@ mod gossip;
 mod group;
 mod hlc;
 mod lease;
+#[cfg(feature = "alloc")]
+mod member;
 mod membership;
 #[cfg(feature = "alloc")]
 mod merging;

@@ -100,6 +100,11 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             .map(|it| it.1.number().1)
     }
 
+    /// Whether the host has checked this very request before.
+    pub(crate) fn has_request(&self, signed: &Q) -> bool {
+        self.requests.get(&signed.number().0).is_some_and(|it| it.1 == *signed)
+    }
+
     /// Drops the request of a client, because it is outdated or the client's key has changed.
     pub fn drop_request(&mut self, now: Now, client: ClientId, host: &mut impl Host<S, P, Q>) {
         self.requests.remove(&client);

@@ -56,6 +56,11 @@ impl Copies {
         }
     }
 
+    /// Lets a member send its copy anew.
+    pub(crate) fn forget(&mut self, from: Slot) {
+        self.received.remove(&from);
+    }
+
     /// Takes a chunk of a state of this length.
     pub fn take(&mut self, from: Slot, place: Place, length: usize, chunk: &[u8]) -> Option<Next> {
         if self.of != Some(place.checkpoint) || length > MOST.snapshot {

@@ -1,7 +1,7 @@
 //! Turns what the core's member does into our packets and records.
 
-use super::Effect;
 use super::replies::Replies;
+use super::{Effect, Sifted};
 use crate::group::council::wire::{Packet, Refusal, Understood, recall};
 use crate::observer::EventLog;
 use crate::service::Service;
@@ -16,8 +16,8 @@ use quorate::id::{ClientId, Digest, Index, Members, Slot};
 use quorate::pbft::{self, Checkpoint, Message, Receipt};
 use quorate::time::Now;
 use std::mem::take;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// About how many bytes a request takes beside its command.
 pub(super) const ABOUT_EACH: usize = 128;
@@ -29,7 +29,7 @@ pub(crate) struct Surroundings<S> {
     others: Members,
     pub(crate) replies: Replies,
     pub(crate) is_outdated: fn(&S, ClientId, u64) -> bool,
-    witness: Mutex<Witness<Signature>>,
+    pub(super) witness: Sifted<Witness<Signature>>,
     pub(super) counters: EventLog,
     /// How often the member has sent a vote to one member that may have lacked it.
     pub(super) resent: u64,
@@ -46,7 +46,7 @@ impl<S> Surroundings<S> {
             verifier: Arc::new(verifier),
             others,
             is_outdated: |_, _, _| false,
-            witness: Mutex::new(Witness::from_iter([])),
+            witness: Sifted::new(Witness::from_iter([])),
             counters: EventLog::default(),
             resent: 0,
             appends: Arc::default(),
@@ -55,10 +55,6 @@ impl<S> Surroundings<S> {
 
     pub(super) fn with<'a>(&'a mut self, effects: &'a mut Vec<Effect>) -> Effects<'a, S> {
         Effects { own: self, effects, entries: Vec::new(), is_image: false }
-    }
-
-    pub(super) fn witness(&self) -> MutexGuard<'_, Witness<Signature>> {
-        self.witness.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn keys_entry(&self) -> Entry {
@@ -208,7 +204,7 @@ impl<S: Service> Host<S, Signature, Request> for Effects<'_, S> {
     }
 
     fn has_voted(&self, member: Slot) -> bool {
-        self.own.witness().has_voted(member)
+        self.own.witness.get().has_voted(member)
     }
 
     fn window_moved(&mut self, low: Index) {

@@ -18,7 +18,7 @@ use quorate::pbft::Message;
 use quorate::quorum;
 use quorate::time::Now;
 use serde::{Deserialize, Serialize};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 /// The digest in the question. No payload has it.
 pub(crate) const QUESTION: Digest = Digest::new(*b"quorate: what do you have of me?");
@@ -151,9 +151,8 @@ impl<S: Service> Member<S> {
             pbft.stopped().is_none() && it.rule.has_quorum(now.mono, pbft.config())
         };
         let Some(joining) = self.joining.as_mut().filter(may) else { return };
-        let records = self.records.get_mut().unwrap_or_else(PoisonError::into_inner);
         if joining.is_new
-            && let Err(error) = records.put(Record::Joined)
+            && let Err(error) = { self.records.get().put(Record::Joined) }
         {
             joining.failure = Some(error.to_string());
             return self.disk_failed(now, effects);
@@ -188,7 +187,7 @@ impl<S: Service> Member<S> {
     /// Answers a member whose log is empty.
     pub(super) fn introduce(&mut self, now: Now, to: Slot, effects: &mut Vec<Effect>) {
         let (signed, seen) =
-            self.host.witness().testify(to, self.host.verifier.scope(), self.vault());
+            self.host.witness.get().testify(to, self.host.verifier.scope(), self.vault());
         let answer = Introduction { signed, former: self.host.verifier.former_keys() };
         let Ok(mut bytes) = postcard::to_stdvec(&(answer, seen.map(Seen::new))) else { return };
         bytes.extend(self.origin.and_then(|it| postcard::to_stdvec(&it).ok()).unwrap_or_default());
@@ -200,10 +199,10 @@ impl<S: Service> Member<S> {
 
     /// Keeps the proof that a member has taken part.
     pub(super) fn note_message(&self, signed: &Signed<Message>) {
-        if let Some(it) = self.host.witness().note(signed, self.host.verifier.scope()) {
+        if let Some(it) = self.host.witness.get().note(signed, self.host.verifier.scope()) {
             let record =
                 Record::Seen(signed.from, postcard::to_stdvec(&Seen::new(*it)).unwrap_or_default());
-            let _ = self.records.lock().unwrap_or_else(PoisonError::into_inner).put(record);
+            let _ = self.records.get().put(record);
         }
     }
 }

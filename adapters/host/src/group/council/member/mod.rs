@@ -53,6 +53,19 @@ pub enum Effect {
     Event(Event),
 }
 
+/// What [`Member::sift`] changes. It has a lock only because that released function takes `&self`.
+struct Sifted<T>(Mutex<T>);
+
+impl<T> Sifted<T> {
+    const fn new(value: T) -> Self {
+        Self(Mutex::new(value))
+    }
+
+    fn get(&self) -> std::sync::MutexGuard<'_, T> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 /// A member of a Byzantine group, without IO.
 pub struct Member<S: Service> {
     pub(crate) core: CouncilMember<S, Signature, Request>,
@@ -60,8 +73,7 @@ pub struct Member<S: Service> {
     me: Slot,
     /// The digest of the backup with which this council began, if it did.
     pub(crate) origin: Option<Digest>,
-    /// It has a lock only because [`sift`](Self::sift) takes `&self`.
-    records: Mutex<Outbox>,
+    records: Sifted<Outbox>,
     /// Set until a member whose log was empty takes part.
     joining: Option<Newcomer<S>>,
     has_lost_disk: bool,
@@ -93,7 +105,7 @@ impl<S: Service> Member<S> {
             core,
             me,
             origin: None,
-            records: Mutex::default(),
+            records: Sifted::new(Outbox::default()),
             joining: is_log_empty.then(Newcomer::new),
             has_lost_disk: false,
             convicted: Members::NONE,
@@ -110,17 +122,17 @@ impl<S: Service> Member<S> {
 
     /// The same member, which puts its records there.
     pub(crate) fn with_records(self, records: Outbox) -> Self {
-        Self { records: Mutex::new(records), ..self }
+        Self { records: Sifted::new(records), ..self }
     }
 
     /// Where the member puts its records.
     pub(crate) fn records(&mut self) -> &mut Outbox {
-        self.records.get_mut().unwrap_or_else(PoisonError::into_inner)
+        self.records.0.get_mut().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Remembers these messages as proofs that their members have taken part.
     pub(crate) fn with_seen(self, seen: Vec<Seen>) -> Self {
-        *self.host.witness() = seen.into_iter().map(Seen::into_scoped).collect();
+        *self.host.witness.get() = seen.into_iter().map(Seen::into_scoped).collect();
         self
     }
 

@@ -1,0 +1,276 @@
+//! The client of a group of [`Member`](super::Member)s, as a machine of the same shape. It stores nothing.
+//!
+//! It has one request under way, repeats it as often as necessary, and reports one [`Outcome`]. Each command takes effect at most once.
+
+mod normal;
+mod signed;
+
+use super::frames::{Encoding, bytes_of};
+use super::requests::{Ask, Attempt, CRITICAL, Change, Verdict};
+use super::{Bytes, Config, ConfigError, Keys, NoKeys, PublicKey, State};
+use crate::codec::Codec;
+use crate::group::{Answer, OPERATOR};
+use crate::id::{ClientId, NodeId};
+use crate::limits::{Limit, MOST};
+use crate::machine::{Machine, Outbox, Refused, check_outbox};
+use crate::rng::Rng;
+use crate::time::{Instant, Now, Span};
+use core::fmt;
+use normal::Normal;
+use signed::Signing;
+
+/// What a client asks of its group.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
+#[non_exhaustive]
+pub enum Request<C> {
+    /// Let Raft order a command.
+    Normal(C),
+    /// The same, but a [`Merging`](super::Merging) member without a quorum may apply the command by itself. This takes one more round trip.
+    Anyway(C),
+    /// Let PBFT order a command. This needs [`Client::with_keys`].
+    Critical(C),
+    /// Add a node with its key to a hybrid group. Its id must be above all that the group has had. This needs the operator's keys.
+    Add(NodeId, PublicKey),
+    /// Remove a node from a hybrid group. This needs the operator's keys.
+    Remove(NodeId),
+}
+
+/// What a host gives a [`Client`].
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[non_exhaustive]
+pub enum Input<'a, C> {
+    /// The deadline has passed. Early and late ticks do no harm.
+    Tick,
+    /// Begin a request. It is refused with [`Limit::Requests`] while another one is under way, with [`Limit::BatchBytes`] if the command is
+    /// [too long](Config::longest_command), and with [`Refused::Meaningless`] if the client lacks the keys for it.
+    Ask(&'a Request<C>),
+    /// The bytes of a member's [`Output::Answer`](super::Output::Answer).
+    Answer {
+        /// The member.
+        from: NodeId,
+        /// One whole answer.
+        bytes: &'a [u8],
+    },
+}
+
+/// What the host of a [`Client`] must do or know.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[non_exhaustive]
+#[allow(clippy::large_enum_variant, reason = "without an allocator, bytes must be inline")]
+pub enum Output<R> {
+    /// Send bytes, which the member takes as [`Input::Request`](super::Input::Request). They may be lost.
+    Send {
+        /// A contact, or a node that a member has named as the leader.
+        to: NodeId,
+        /// At most [`Config::with_frame_size`] bytes.
+        bytes: Bytes,
+    },
+    /// The request has ended.
+    Done(Outcome<R>),
+}
+
+/// How a request has ended.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[non_exhaustive]
+pub enum Outcome<R> {
+    /// The command has taken effect once, with this response.
+    Done(R),
+    /// One member without a quorum has applied and stored the command. The group merges the change later.
+    Unmerged(R),
+    /// The command has taken effect, but its response does not fit into a frame.
+    ResponseTooLong,
+    /// The group has decided the change of its members, or had no need of it.
+    Changed,
+    /// The request has no effect.
+    Refused(Refusal),
+    /// No answer has come in time. The request may have taken effect, or may still do so.
+    Unknown,
+}
+
+/// Why a request has no effect.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[non_exhaustive]
+pub enum Refusal {
+    /// No member could take it in time.
+    Unavailable,
+    /// A member has no quorum, and may not take this change without one.
+    NoQuorum,
+    /// The members cannot decode the command.
+    Invalid,
+    /// The members have another [`Config`].
+    OtherConfig,
+    /// The members do not list this client with this key.
+    UnknownKey,
+    /// The council has refused it, with this answer.
+    Council(Answer),
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Unavailable => "no member took the request in time; check that a quorum runs and can be reached, and ask again",
+            Self::NoQuorum => "the command needs a quorum, or the member has taken all changes that it may without one; ask again when more members run",
+            Self::Invalid => "the members cannot decode the command; give them and the client the same state machine",
+            Self::OtherConfig => "the members have another configuration; give the client theirs",
+            Self::UnknownKey => "the members do not know this client's key; list it with `Config::with_client`",
+            Self::Council(Answer::Full | Answer::Overtaken) => "other requests or changes are under way; ask again",
+            Self::Council(Answer::TooManyNew) => "a hybrid group keeps at least four members; add a node first",
+            Self::Council(Answer::Taken) => "a new node needs a free slot, an id above all earlier ones, and a key of its own",
+            Self::Council(Answer::TooLarge) => "the command does not fit into a frame with its proof; send a shorter one",
+            Self::Council(_) => "the group does not allow this request from this client",
+        })
+    }
+}
+
+impl core::error::Error for Refusal {}
+
+impl<R> Verdict<R> {
+    fn outcome(self, done: fn(R) -> Outcome<R>) -> Outcome<R> {
+        match self {
+            Self::Applied(response) => response.map_or(Outcome::Refused(Refusal::Invalid), done),
+            Self::TooLong => Outcome::ResponseTooLong,
+            Self::Said(Answer::Noted) => Outcome::Changed,
+            Self::Said(answer) => Outcome::Refused(Refusal::Council(answer)),
+            Self::Void | Self::Last(_) => Outcome::Unknown,
+        }
+    }
+}
+
+/// A client of a group with the state `S`. The [page of the member](super) has a whole loop.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Client<S: State, K = NoKeys> {
+    own: Own,
+    now: Instant,
+    normal: Normal<S::Response>,
+    signing: Option<Signing<S::Response, K>>,
+}
+
+/// What does not change while a client runs.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+struct Own {
+    config: Config,
+    fingerprint: u64,
+    number: u64,
+    timeout: Span,
+}
+
+/// One step of a client.
+struct Context<'a, R> {
+    now: Now,
+    own: &'a Own,
+    out: &'a mut dyn FnMut(Output<R>),
+}
+
+impl<R> Context<'_, R> {
+    fn frame(&self, attempt: Attempt, ask: Ask, rest: Encoding<'_>) -> Option<Bytes> {
+        bytes_of(
+            self.own.config.frame,
+            encoding!(self.own.fingerprint, attempt, ask; |sink| rest(sink)),
+        )
+    }
+}
+
+impl<S: State> Client<S> {
+    /// A client that asks the group's [contacts](Config::with_contacts). `random` must be drawn anew for each client.
+    ///
+    /// # Errors
+    /// [`ConfigError`].
+    pub fn new(config: &Config, random: u64) -> Result<Self, ConfigError> {
+        config.check()?;
+        let timeout = config.timeout.times(20).max(Span::secs(10));
+        let own = Own {
+            config: config.clone(),
+            fingerprint: config.fingerprint(),
+            number: Rng::new(random).draw(),
+            timeout,
+        };
+        Ok(Self { normal: Normal::new(&own)?, own, now: Instant::ORIGIN, signing: None })
+    }
+
+    /// The same client, which signs under an id that the members [list](Config::with_client), or as the [`OPERATOR`]. It believes what `f + 1`
+    /// contacts answer alike, so make a new client when the members have changed.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the group is no hybrid one.
+    pub fn with_keys<K: Keys>(self, id: ClientId, keys: K) -> Result<Client<S, K>, ConfigError> {
+        self.own.config.check_keys()?;
+        Ok(self.signing(Some((id, keys))))
+    }
+
+    pub(super) fn signing<K: Keys>(self, keys: Option<(ClientId, K)>) -> Client<S, K> {
+        let Self { own, now, normal, .. } = self;
+        Client { signing: keys.map(|it| Signing::new(&own, it)), own, now, normal }
+    }
+}
+
+impl<S: State, K: Keys> Client<S, K> {
+    /// The same client, whose requests end within this time. By default that is 10 s, or 20 election timeouts if that is longer.
+    #[must_use]
+    pub const fn with_timeout(mut self, timeout: Span) -> Self {
+        self.own.timeout = timeout;
+        self
+    }
+}
+
+impl<S: State, K: Keys> Machine for Client<S, K> {
+    type Input<'a> = Input<'a, S::Command>;
+    type Output = Output<S::Response>;
+
+    fn step<X: Outbox<Self::Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        input: Input<'_, S::Command>,
+        out: &mut X,
+    ) -> Result<(), Refused> {
+        check_outbox(out, self.max_outputs())?;
+        let is_busy = self.deadline().is_some();
+        let cx = &mut Context {
+            now: Now { mono: now.mono.max(self.now), ..now },
+            own: &self.own,
+            out: &mut |it| out.push(it),
+        };
+        let encode = |most: usize, it: Encoding<'_>| {
+            bytes_of(most.min(self.own.config.longest_command()), it).ok_or(Limit::BatchBytes)
+        };
+        let is_operator = self.signing.as_ref().is_some_and(|it| it.id == OPERATOR);
+        match (input, &mut self.signing) {
+            (Input::Tick, _) => {}
+            (Input::Ask(_), _) if is_busy => return Err(Limit::Requests.into()),
+            (Input::Ask(Request::Normal(it)), _) => {
+                self.normal.ask(encode(usize::MAX, encoding!(it))?, false, cx);
+            }
+            (Input::Ask(Request::Anyway(it)), _) => {
+                self.normal.ask(encode(usize::MAX, encoding!(it))?, true, cx);
+            }
+            (Input::Ask(Request::Critical(it)), Some(to)) if !is_operator => {
+                to.ask(encode(CRITICAL, encoding!(it))?, cx);
+            }
+            (Input::Ask(&Request::Add(node, key)), Some(to)) if is_operator => {
+                to.ask(encode(CRITICAL, encoding!(Change::Add(node, key)))?, cx);
+            }
+            (Input::Ask(&Request::Remove(node)), Some(to)) if is_operator => {
+                to.ask(encode(CRITICAL, encoding!(Change::Remove(node)))?, cx);
+            }
+            (Input::Ask(_), _) => return Err(Refused::Meaningless),
+            (Input::Answer { from, mut bytes }, signing) => {
+                if let Ok((attempt, reply)) = Codec::decode(&mut bytes) {
+                    self.normal.hear((from, attempt), reply, bytes, cx);
+                    signing.iter_mut().for_each(|it| it.hear((from, attempt), reply, bytes, cx));
+                }
+            }
+        }
+        self.now = cx.now.mono;
+        self.normal.settle(cx);
+        self.signing.iter_mut().for_each(|it| it.settle(cx));
+        Ok(())
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        self.normal.deadline().or_else(|| self.signing.as_ref()?.deadline())
+    }
+
+    fn max_outputs(&self) -> usize {
+        MOST.members.saturating_add(3)
+    }
+}

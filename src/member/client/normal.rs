@@ -1,0 +1,281 @@
+//! Sends normal commands: the [Raft client](crate::client) with [tickets](crate::member::tickets), and changes without a quorum.
+
+use super::{Context, Outcome, Output, Own, Refusal};
+use crate::bounded::List;
+use crate::client::{self, Input, What};
+use crate::codec::{Codec, decode_all};
+use crate::id::{ClientId, NodeId};
+use crate::limits::MOST;
+use crate::machine::Machine;
+use crate::member::ConfigError;
+use crate::member::encoded::CommandBytes;
+use crate::member::requests::{Ask, Attempt, Reply, Verdict};
+use crate::member::tickets::Ticket;
+use crate::time::{Instant, Span};
+
+/// A ticket is used for so long after its member's last answer. If the member has forgotten it, an attempt's outcome is unknown.
+const FRESH: Span = Span::secs(1);
+
+/// The newest attempt.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+struct Sent {
+    place: u8,
+    number: u64,
+    what: What,
+    stage: Stage,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+enum Stage {
+    /// The client has only asked for a ticket, so the attempt has no effect.
+    Knocking,
+    Sent,
+    /// This member alone gets the command from now on, because another one would apply it again. It is repeated then.
+    Unmerged(Ticket, Instant),
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Normal<R> {
+    machine: client::Client<(), Verdict<R>>,
+    /// The contacts, and the leaders that members have named.
+    nodes: List<NodeId, { MOST.members }>,
+    /// With the place of its member, and until when it is used.
+    ticket: Option<(u8, Ticket, Instant)>,
+    command: CommandBytes,
+    accepts_unmerged: bool,
+    gives_up_at: Instant,
+    sent: Option<Sent>,
+    /// What to report if no member takes the request.
+    refusal: Refusal,
+}
+
+impl<R: Codec> Normal<R> {
+    pub(super) fn new(own: &Own) -> Result<Self, ConfigError> {
+        let (nodes, timeout) =
+            (List::first_of(own.config.contacts.iter().map(|it| it.id)), own.config.timeout);
+        let config = client::Config {
+            client: ClientId::new(own.number),
+            nodes: nodes.len().try_into().unwrap_or(0),
+            seed: own.number,
+            attempt: timeout,
+            give_up: timeout,
+            backoff: timeout.divided(16),
+        };
+        Ok(Self {
+            machine: client::Client::new(config).map_err(|_| ConfigError::Nodes)?,
+            nodes,
+            ticket: None,
+            command: List::new(),
+            accepts_unmerged: false,
+            gives_up_at: Instant::ORIGIN,
+            sent: None,
+            refusal: Refusal::Unavailable,
+        })
+    }
+
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        match self.sent {
+            Some(Sent { stage: Stage::Unmerged(_, at), .. }) => Some(at.min(self.gives_up_at)),
+            _ => self.machine.deadline(),
+        }
+    }
+
+    pub(super) fn ask(
+        &mut self,
+        command: CommandBytes,
+        accepts_unmerged: bool,
+        cx: &mut Context<'_, R>,
+    ) {
+        (self.command, self.accepts_unmerged, self.refusal) =
+            (command, accepts_unmerged, Refusal::Unavailable);
+        self.gives_up_at = cx.now.mono.after(cx.own.timeout);
+        self.begin(cx);
+    }
+
+    fn begin(&mut self, cx: &mut Context<'_, R>) {
+        self.sent = None;
+        self.machine.prepare(
+            None,
+            cx.own.config.timeout.times(2),
+            self.gives_up_at.since(cx.now.mono),
+        );
+        self.step(Input::Ask { work: &(), kind: client::Kind::Command }, cx);
+    }
+
+    fn step(&mut self, input: Input<'_, (), Verdict<R>>, cx: &mut Context<'_, R>) {
+        let mut outputs = List::<_, 1>::new();
+        // The caller has checked that no other request is under way.
+        let _ = self.machine.step(cx.now, input, &mut outputs);
+        match outputs.pop() {
+            Some(client::Output::Send { node: place, attempt: number, what }) => {
+                // Only a new ticket says whether its member has a quorum.
+                let ticket = self
+                    .ticket
+                    .filter(|it| it.0 == place && cx.now.mono < it.2 && !self.accepts_unmerged);
+                self.send(
+                    Sent {
+                        place,
+                        number,
+                        what,
+                        stage: ticket.map_or(Stage::Knocking, |_| Stage::Sent),
+                    },
+                    cx,
+                );
+            }
+            Some(client::Output::Done(client::Outcome::Done(it))) => {
+                self.end(it.outcome(Outcome::Done), cx);
+            }
+            Some(client::Output::Done(client::Outcome::Rejected)) => {
+                self.end(Outcome::Refused(Refusal::Invalid), cx);
+            }
+            Some(client::Output::Done(client::Outcome::NotTaken)) => {
+                self.end(Outcome::Refused(self.refusal), cx);
+            }
+            Some(client::Output::Done(client::Outcome::Unknown)) => self.end(Outcome::Unknown, cx),
+            None => {}
+        }
+    }
+
+    fn end(&mut self, outcome: Outcome<R>, cx: &mut Context<'_, R>) {
+        self.sent = None;
+        (cx.out)(Output::Done(outcome));
+    }
+
+    fn send(&mut self, sent: Sent, cx: &mut Context<'_, R>) {
+        // Sessions with higher numbers belong to critical commands.
+        let session = |it: ClientId| ClientId::new(it.number() & (u64::MAX >> 2));
+        let (ask, rest): (_, &[u8]) = match (sent.stage, sent.what, self.ticket) {
+            (Stage::Unmerged(ticket, _), ..) => (Ask::Unmerged(ticket), &self.command),
+            (Stage::Sent, What::Open { client }, Some(it)) => {
+                (Ask::Open(it.1, session(client)), &[])
+            }
+            (Stage::Sent, What::Command { client, sequence }, Some(it)) => {
+                (Ask::Command(it.1, session(client), sequence), &self.command)
+            }
+            _ => (Ask::Ticket, &[]),
+        };
+        let frame =
+            cx.frame(Attempt { client: cx.own.number, number: sent.number }, ask, &|sink| {
+                sink.put(rest)
+            });
+        if let Some((&to, bytes)) = self.nodes.get(usize::from(sent.place)).zip(frame) {
+            (cx.out)(Output::Send { to, bytes });
+        }
+        self.sent = Some(sent);
+    }
+
+    pub(super) fn hear(
+        &mut self,
+        (from, attempt): (NodeId, Attempt),
+        reply: Reply,
+        rest: &[u8],
+        cx: &mut Context<'_, R>,
+    ) {
+        let Some(place) = self.place_of(from).filter(|_| attempt.client == cx.own.number) else {
+            return;
+        };
+        let newest = self.sent.filter(|it| (it.place, it.number) == (place, attempt.number));
+        let reply = match (reply, newest) {
+            (_, Some(Sent { stage: Stage::Unmerged(..), .. })) => {
+                return self.hear_unmerged(reply, rest, cx);
+            }
+            (
+                Reply::Ticket { ticket, is_degraded },
+                Some(sent @ Sent { stage: Stage::Knocking, .. }),
+            ) => {
+                self.ticket = Some((place, ticket, cx.now.mono.after(FRESH)));
+                // The log must not get the command too.
+                if !(is_degraded && self.accepts_unmerged) || self.machine.has_lost_attempt() {
+                    return self.send(Sent { stage: Stage::Sent, ..sent }, cx);
+                }
+                self.machine.abandon();
+                self.sent = Some(Sent { stage: Stage::Unmerged(ticket, cx.now.mono), ..sent });
+                return;
+            }
+            (Reply::Foreign, Some(Sent { stage: Stage::Knocking, .. })) => {
+                (self.refusal, self.sent) = (Refusal::OtherConfig, None);
+                client::Reply::NotLeader { leader: None }
+            }
+            (Reply::Ticket { .. } | Reply::Signed | Reply::Foreign, _)
+            | (_, Some(Sent { stage: Stage::Knocking, .. })) => return,
+            (Reply::Done, _) => {
+                self.ticket
+                    .iter_mut()
+                    .filter(|it| it.0 == place)
+                    .for_each(|it| it.2 = cx.now.mono.after(FRESH));
+                decode_all(rest).map_or(client::Reply::Unknown, client::Reply::Done)
+            }
+            (Reply::Unknown, _) => {
+                self.ticket = None;
+                client::Reply::Unknown
+            }
+            (Reply::NotLeader(leader), _) => client::Reply::NotLeader {
+                leader: newest.and(leader).and_then(|it| self.learn(it, place, cx)),
+            },
+            (Reply::Opened, _) => client::Reply::Opened,
+            (Reply::Superseded, _) => client::Reply::Superseded,
+            (Reply::NoSession, _) => client::Reply::NoSession,
+            (Reply::Busy, _) => client::Reply::Busy,
+            (Reply::Rejected, _) => client::Reply::Rejected,
+        };
+        self.step(Input::Reply { node: place, attempt: attempt.number, reply }, cx);
+    }
+
+    fn hear_unmerged(&mut self, reply: Reply, rest: &[u8], cx: &mut Context<'_, R>) {
+        match reply {
+            Reply::Done => self.end(
+                decode_all(rest)
+                    .map_or(Outcome::Unknown, |it: Verdict<R>| it.outcome(Outcome::Unmerged)),
+                cx,
+            ),
+            Reply::NotLeader(_) => self.begin(cx),
+            Reply::Busy => self.end(Outcome::Refused(Refusal::NoQuorum), cx),
+            Reply::Rejected => self.end(Outcome::Refused(Refusal::Invalid), cx),
+            Reply::Unknown => self.end(Outcome::Unknown, cx),
+            _ => {}
+        }
+    }
+
+    fn place_of(&self, node: NodeId) -> Option<u8> {
+        self.nodes.iter().position(|it| *it == node)?.try_into().ok()
+    }
+
+    /// The place of a node that the member at `by` has named. In a full list it replaces the last other node, so liars cannot crowd the rest out.
+    fn learn(&mut self, node: NodeId, by: u8, cx: &mut Context<'_, R>) -> Option<u8> {
+        if self.place_of(node).is_none() {
+            if self.nodes.push(node).is_err() {
+                *self.nodes.iter_mut().enumerate().rfind(|it| it.0 != usize::from(by))?.1 = node;
+            }
+            self.step(Input::Nodes { count: self.nodes.len().try_into().ok()? }, cx);
+        }
+        self.place_of(node)
+    }
+
+    pub(super) fn settle(&mut self, cx: &mut Context<'_, R>) {
+        match self.sent {
+            _ if self.deadline().is_none_or(|at| cx.now.mono < at) => {}
+            Some(Sent { stage: Stage::Unmerged(..), .. }) if cx.now.mono >= self.gives_up_at => {
+                self.end(Outcome::Unknown, cx);
+            }
+            Some(sent @ Sent { stage: Stage::Unmerged(ticket, _), .. }) => self.send(
+                Sent {
+                    stage: Stage::Unmerged(ticket, cx.now.mono.after(cx.own.config.timeout)),
+                    ..sent
+                },
+                cx,
+            ),
+            Some(Sent { stage: Stage::Knocking, place: node, number: attempt, .. }) => {
+                self.sent = None;
+                self.step(
+                    Input::Reply {
+                        node,
+                        attempt,
+                        reply: client::Reply::NotLeader { leader: None },
+                    },
+                    cx,
+                );
+            }
+            _ => self.step(Input::Tick, cx),
+        }
+    }
+}

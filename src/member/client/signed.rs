@@ -1,0 +1,203 @@
+//! Sends signed requests: the [broadcasting client](crate::client::broadcast) with signatures, and with numbers that it learns from the members.
+
+use super::{Context, Outcome, Output, Own, Refusal};
+use crate::bounded::{List, Map};
+use crate::client::broadcast::{self, Answer, Input, Kind};
+use crate::codec::{Codec, decode_all};
+use crate::group::Decree;
+use crate::hlc::Stamp;
+use crate::id::{ClientId, Digest, EntryId, Members, NodeId, Slot};
+use crate::limits::MOST;
+use crate::machine::Machine;
+use crate::member::config::slot_among;
+use crate::member::encoded::{Command, CommandBytes};
+use crate::member::frames::bytes_of;
+use crate::member::requests::{
+    Ask, Attempt, DECREE, Reply, SignedDecree, Verdict, identity, name_of_answer,
+};
+use crate::member::{Bytes, Keys};
+use crate::quorum;
+use crate::state_machine::Position;
+use crate::time::Instant;
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Signing<R, K> {
+    pub(super) id: ClientId,
+    keys: K,
+    identity: Digest,
+    attempt: Attempt,
+    /// The highest number that this client has used or learned, and whether the next one is probably free.
+    last: u64,
+    is_numbered: bool,
+    decree: List<u8, DECREE>,
+    gives_up_at: Instant,
+    round: Option<Round<R>>,
+}
+
+/// The request, or the question for the last number that comes before it.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+struct Round<R> {
+    machine: broadcast::Client<(), Result<Verdict<R>, Refusal>>,
+    name: Digest,
+    frame: Bytes,
+    /// The answers to the question.
+    numbers: Option<Map<Slot, u64, { MOST.members }>>,
+}
+
+impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
+    pub(super) fn new(own: &Own, (id, keys): (ClientId, K)) -> Self {
+        let (identity, attempt) =
+            (identity::<K>(&own.config), Attempt { client: !own.number, number: 0 });
+        Self {
+            id,
+            keys,
+            identity,
+            attempt,
+            last: 0,
+            is_numbered: false,
+            decree: List::new(),
+            gives_up_at: Instant::ORIGIN,
+            round: None,
+        }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.round.as_ref()?.machine.deadline()
+    }
+
+    pub(super) fn ask(&mut self, command: CommandBytes, cx: &mut Context<'_, R>) {
+        let decree = Decree::Critical(Command::Whole(command));
+        self.decree = bytes_of(DECREE, encoding!(decree)).unwrap_or_default();
+        self.gives_up_at = cx.now.mono.after(cx.own.timeout);
+        self.begin(cx);
+    }
+
+    fn begin(&mut self, cx: &mut Context<'_, R>) {
+        self.attempt.number = self.attempt.number.saturating_add(1);
+        self.last = self.last.saturating_add(self.is_numbered.into());
+        let decree = if self.is_numbered { self.decree.clone() } else { List::new() };
+        let (name, signed) = SignedDecree {
+            client: self.id,
+            sequence: self.last,
+            salt: self.attempt,
+            decree,
+            proof: (),
+        }
+        .sign(&self.keys, self.identity);
+        let Some(frame) = cx.frame(self.attempt, Ask::Signed, encoding!(signed)) else {
+            return self
+                .end(Outcome::Refused(Refusal::Council(crate::group::Answer::TooLarge)), cx);
+        };
+        let (members, give_up) =
+            (Members::first(cx.own.config.contacts.len()), self.gives_up_at.since(cx.now.mono));
+        let machine = broadcast::Client::new(broadcast::Config {
+            members,
+            first: 1,
+            resend: cx.own.config.timeout,
+            give_up,
+        });
+        self.round =
+            Some(Round { machine, name, frame, numbers: (!self.is_numbered).then(Map::new) });
+        self.step(Input::Ask { work: (), kind: Kind::Command }, cx);
+    }
+
+    fn step(&mut self, input: Input<(), Result<Verdict<R>, Refusal>>, cx: &mut Context<'_, R>) {
+        let (Some(round), mut outputs) = (&mut self.round, List::<_, 1>::new()) else { return };
+        // Each machine gets one request.
+        let _ = round.machine.step(cx.now, input, &mut outputs);
+        match outputs.pop() {
+            Some(broadcast::Output::Send { to, .. }) => {
+                for node in to.iter().filter_map(|it| cx.own.config.contacts.get(it.position())) {
+                    (cx.out)(Output::Send { to: node.id, bytes: round.frame.clone() });
+                }
+            }
+            Some(broadcast::Output::Done(broadcast::Outcome::Done(Answer {
+                answer: Ok(Verdict::Void),
+                ..
+            }))) => {
+                self.is_numbered = false;
+                self.begin(cx);
+            }
+            Some(broadcast::Output::Done(broadcast::Outcome::Done(it))) => self
+                .end(it.answer.map_or_else(Outcome::Refused, |it| it.outcome(Outcome::Done)), cx),
+            Some(broadcast::Output::Done(broadcast::Outcome::Unknown)) => {
+                let was_sent = core::mem::take(&mut self.is_numbered);
+                self.end(
+                    if was_sent {
+                        Outcome::Unknown
+                    } else {
+                        Outcome::Refused(Refusal::Unavailable)
+                    },
+                    cx,
+                );
+            }
+            None => {}
+        }
+    }
+
+    fn end(&mut self, outcome: Outcome<R>, cx: &mut Context<'_, R>) {
+        self.round = None;
+        (cx.out)(Output::Done(outcome));
+    }
+
+    pub(super) fn hear(
+        &mut self,
+        (node, attempt): (NodeId, Attempt),
+        reply: Reply,
+        mut rest: &[u8],
+        cx: &mut Context<'_, R>,
+    ) {
+        let contacts = &cx.own.config.contacts;
+        let Some((round, from)) =
+            self.round.as_mut().filter(|_| attempt == self.attempt).zip(slot_among(contacts, node))
+        else {
+            return;
+        };
+        let mut verdict = || {
+            let (key, proof) =
+                (contacts.get(from.position())?.key?, Codec::decode(&mut rest).ok()?);
+            self.keys
+                .verify(
+                    &key,
+                    name_of_answer::<K>(round.name, &|sink| sink.put(rest)).bytes(),
+                    &proof,
+                )
+                .then(|| decode_all(rest).ok())?
+        };
+        let answer = match (reply, verdict(), &mut round.numbers) {
+            // These have no signature, so they end only a question.
+            (Reply::Foreign, _, Some(_)) => Err(Refusal::OtherConfig),
+            (Reply::Rejected, _, Some(_)) => Err(Refusal::UnknownKey),
+            (Reply::Signed, Some(Verdict::Last(number)), Some(numbers)) => {
+                let _ = numbers.insert(from, number);
+                if numbers.len() >= quorum::correct(contacts.len()) {
+                    // The highest number that a correct member has reached, so no liar uses the numbers up.
+                    let is_supported = |number: &&u64| {
+                        numbers.values().filter(|it| it >= number).count()
+                            > quorum::liars(contacts.len())
+                    };
+                    (self.last, self.is_numbered) = (
+                        numbers
+                            .values()
+                            .filter(is_supported)
+                            .fold(self.last, |last, it| last.max(*it)),
+                        true,
+                    );
+                    self.begin(cx);
+                }
+                return;
+            }
+            (Reply::Signed, Some(verdict), None) => Ok(verdict),
+            _ => return,
+        };
+        // The signature names the request, so the answer needs no position.
+        let at = Position { entry: EntryId::ZERO, stamp: Stamp::ZERO };
+        self.step(Input::Reply { from, sequence: 1, answer: Answer { at, answer } }, cx);
+    }
+
+    pub(super) fn settle(&mut self, cx: &mut Context<'_, R>) {
+        if self.deadline().is_some_and(|at| at <= cx.now.mono) {
+            self.step(Input::Tick, cx);
+        }
+    }
+}

@@ -1,0 +1,317 @@
+//! How a group is founded, and how one of its members starts.
+
+use super::frames::Checksum;
+use super::{Keys, NoKeys, PublicKey};
+use crate::bounded::{List, Map};
+use crate::codec::{Codec, NoRoom, Sink};
+use crate::id::{ClientId, GroupId, Members, NodeId, Slot};
+use crate::limits::{COMMAND, FRAME, Limits, MOST};
+use crate::rules::RulesNumber;
+use crate::time::Span;
+use crate::{group, raft};
+use core::fmt;
+
+/// The rules of every group of such members.
+pub(super) const RULES: RulesNumber = RulesNumber::SEVENTH;
+/// The most bytes that a frame needs beside its entries, and that an entry weighs beside its command.
+const AROUND_ENTRIES: usize = 192;
+const AROUND_COMMAND: usize = 128;
+const SMALLEST_FRAME: usize = 384;
+
+pub(super) type Nodes = List<Node, { MOST.members }>;
+
+/// A node, with its public key if members may lie.
+///
+/// ```
+/// # use quorate::{id::NodeId, member::Node};
+/// let node = Node::new(NodeId::new(6)).with_key([7; 32]);
+/// ```
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub struct Node {
+    pub(super) id: NodeId,
+    pub(super) key: Option<PublicKey>,
+}
+
+crate::impl_codec!(struct Node { id, key });
+
+impl Node {
+    /// A node without a key.
+    #[must_use]
+    pub const fn new(id: NodeId) -> Self {
+        Self { id, key: None }
+    }
+
+    /// The same node with this key.
+    #[must_use]
+    pub const fn with_key(self, key: PublicKey) -> Self {
+        Self { key: Some(key), ..self }
+    }
+}
+
+/// A group as it was founded. All its members and clients have the same, also those that come later.
+///
+/// Only the timeout, the degraded mode, the clients and the contacts may differ or change. Members ignore a node that differs in anything else, and refuse
+/// such files.
+///
+/// ```
+/// # use quorate::{id::{GroupId, NodeId}, member::{Config, Node}, time::Span};
+/// let founders = [1, 2, 3].map(|id| Node::new(NodeId::new(id)));
+/// let config = Config::new(GroupId::new(0x8f3a_11c2), founders).with_election_timeout(Span::secs(1));
+/// ```
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Config {
+    pub(super) group: GroupId,
+    /// In the order of their ids, which is that of their slots.
+    pub(super) founders: Nodes,
+    pub(super) contacts: Nodes,
+    pub(super) operator: Option<PublicKey>,
+    pub(super) clients: Map<ClientId, PublicKey, { MOST.sessions }>,
+    pub(super) timeout: Span,
+    pub(super) frame: usize,
+    pub(super) degraded: Option<group::degraded::Config>,
+    limits: Limits,
+    /// What a builder method could not take.
+    error: Option<ConfigError>,
+}
+
+impl Config {
+    /// A group of these founders, with an election timeout of 150 ms and frames of 1,232 bytes. Give each founding another id.
+    pub fn new(group: GroupId, founders: impl IntoIterator<Item = Node>) -> Self {
+        let it = Self {
+            group,
+            founders: List::new(),
+            contacts: List::new(),
+            operator: None,
+            clients: Map::new(),
+            timeout: Span::millis(150),
+            frame: 1_232,
+            degraded: None,
+            limits: MOST,
+            error: None,
+        }
+        .with_contacts(founders);
+        Self { founders: it.contacts.clone(), ..it }
+    }
+
+    /// The present members, once they are not the founders any more. A client or a node that joins asks these, and believes their keys.
+    #[must_use]
+    pub fn with_contacts(mut self, members: impl IntoIterator<Item = Node>) -> Self {
+        self.contacts.clear();
+        let mut insert = |node: Node| {
+            let place = self.contacts.binary_search_by_key(&node.id, |it| it.id);
+            place.is_err_and(|at| self.contacts.insert(at, node).is_ok())
+        };
+        if !members.into_iter().all(&mut insert) || self.contacts.is_empty() {
+            self.error = Some(ConfigError::Nodes);
+        }
+        self
+    }
+
+    /// The key that may add and remove the members of a [`Hybrid`](super::Hybrid) group. Without one they never change.
+    #[must_use]
+    pub const fn with_operator(mut self, key: PublicKey) -> Self {
+        self.operator = Some(key);
+        self
+    }
+
+    /// Lets a client send critical commands. Its id is from 1 to 2³² − 1, and one [`Client`](super::Client) uses it at a time.
+    #[must_use]
+    pub fn with_client(mut self, id: ClientId, key: PublicKey) -> Self {
+        if !(1..=u32::MAX.into()).contains(&id.number()) || self.clients.insert(id, key) != Ok(None)
+        {
+            self.error = Some(ConfigError::Clients);
+        }
+        self
+    }
+
+    /// After how long a silence followers elect another leader: from 10 ms to 60 s, and 1 s for a WAN. All other timeouts follow from it.
+    #[must_use]
+    pub const fn with_election_timeout(mut self, timeout: Span) -> Self {
+        self.timeout = timeout;
+        self
+    }
+
+    /// The most bytes of a frame, a request and an answer, from 384 to [`FRAME`]. Longer messages between members travel in several frames.
+    #[must_use]
+    pub const fn with_frame_size(mut self, bytes: usize) -> Self {
+        self.frame = bytes;
+        self
+    }
+
+    /// When a [`Merging`](super::Merging) member takes changes without a quorum, and how many. By default it begins after 2 s, or after four
+    /// election timeouts if that is longer.
+    #[must_use]
+    pub const fn with_degraded(mut self, degraded: group::degraded::Config) -> Self {
+        self.degraded = Some(degraded);
+        self
+    }
+
+    /// Lower limits than [those of the backend](MOST). Messages and chunks are also cut to fit a frame.
+    #[must_use]
+    pub const fn with_limits(mut self, limits: Limits) -> Self {
+        self.limits = limits;
+        self
+    }
+
+    /// The most bytes of a command's encoding: 320 fewer than a frame has, and at most [`COMMAND`]. A critical one has at most 8 KiB.
+    #[must_use]
+    pub fn longest_command(&self) -> usize {
+        (self.limits().batch_bytes as usize).saturating_sub(AROUND_COMMAND).min(COMMAND)
+    }
+
+    pub(super) fn limits(&self) -> Limits {
+        let room = self.frame.saturating_sub(AROUND_ENTRIES);
+        let batch_bytes = self.limits.batch_bytes.min(room.try_into().unwrap_or(u32::MAX));
+        Limits { batch_bytes, chunk: self.limits.chunk.min(room), ..self.limits }
+    }
+
+    pub(super) fn founding_slots(&self) -> Members {
+        Members::first(self.founders.len())
+    }
+
+    pub(super) fn check(&self) -> Result<(), ConfigError> {
+        let limits = self.limits();
+        let has_room = self.longest_command() >= 48
+            && limits.batch_bytes <= limits.uncommitted_bytes.min(limits.window_bytes);
+        let checks = [
+            (self.founders.len() <= limits.members, ConfigError::Nodes),
+            ((SMALLEST_FRAME..=FRAME).contains(&self.frame), ConfigError::FrameSize),
+            ((Span::millis(10)..=Span::secs(60)).contains(&self.timeout), ConfigError::Timeout),
+            (limits.within() == limits && has_room, ConfigError::Limits),
+        ];
+        self.error.or(checks.iter().find(|it| !it.0).map(|it| it.1)).map_or(Ok(()), Err)
+    }
+
+    /// Refuses nodes without a key of their own.
+    pub(super) fn check_keys(&self) -> Result<(), ConfigError> {
+        let differ = |all: &Nodes| {
+            all.iter().all(|one| {
+                one.key.is_some() && all.iter().filter(|it| it.key == one.key).count() == 1
+            })
+        };
+        if !(differ(&self.founders) && differ(&self.contacts)) {
+            Err(ConfigError::Keys)
+        } else if self.contacts.len() < 4 {
+            // One liar among fewer would be believed.
+            Err(ConfigError::Hybrid(group::ConfigError::TooFewMembers))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Writes what must be the same everywhere.
+    pub(super) fn encode_shared(&self, sink: &mut dyn Sink) -> Result<(), NoRoom> {
+        let Limits {
+            members,
+            runs,
+            configurations,
+            entries,
+            batch,
+            batch_bytes,
+            sessions,
+            snapshot,
+            chunk,
+            ..
+        } = self.limits();
+        (self.group, RULES, self.operator, batch_bytes).encode(sink)?;
+        [
+            members,
+            runs,
+            configurations,
+            entries,
+            batch,
+            sessions,
+            snapshot,
+            chunk,
+            self.frame,
+            self.longest_command(),
+        ]
+        .map(|it| it as u64)
+        .encode(sink)?;
+        self.founders.encode(sink)
+    }
+
+    /// The checksum of that. It names the group in each frame and request.
+    pub(super) fn fingerprint(&self) -> u64 {
+        let mut sum = Checksum::NEW;
+        let _ = self.encode_shared(&mut sum);
+        sum.0
+    }
+}
+
+/// The slot of a node in a list by slots.
+pub(super) fn slot_among(nodes: &[Node], id: NodeId) -> Option<Slot> {
+    nodes.iter().position(|it| it.id == id)?.try_into().ok().map(Slot::new)
+}
+
+/// Why a [`Config`] is invalid, or does not suit the modes of a member.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[non_exhaustive]
+pub enum ConfigError {
+    /// There is no founder or contact, there are too many, or two have one id.
+    Nodes,
+    /// A client's id is outside its range or used twice, or there are too many clients.
+    Clients,
+    /// See [`Config::with_frame_size`].
+    FrameSize,
+    /// See [`Config::with_election_timeout`].
+    Timeout,
+    /// A limit is beyond those of the backend, or leaves no room for a command.
+    Limits,
+    /// A node of a hybrid group has no key of its own, or the member has another key than the group lists.
+    Keys,
+    /// A setting has no effect with these modes.
+    Unused,
+    /// Raft refuses the configuration.
+    Raft(raft::ConfigError),
+    /// The configuration does not suit a group whose members may lie.
+    Hybrid(group::ConfigError),
+}
+
+impl fmt::Display for ConfigError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Nodes => "name from one to `Limits::members` founders and contacts, each with an id of its own",
+            Self::Clients => "give each client an id of its own from 1 to 4,294,967,295; with `Limits::members` they must be fewer than the backend's sessions",
+            Self::FrameSize => return write!(f, "choose a frame size from {SMALLEST_FRAME} to {FRAME} bytes"),
+            Self::Timeout => "choose an election timeout from 10 ms to 60 s",
+            Self::Limits => "use limits that `Limits::within` leaves unchanged, whose `batch_bytes` are at least 176 and at most the other limits of bytes",
+            Self::Keys => "give each node a key of its own with `Node::with_key`, and start each member with the key that the group lists for it",
+            Self::Unused => "only `Hybrid` members use keys, clients and an operator, and only `Merging` ones a degraded mode; remove the setting, or choose that mode",
+            Self::Raft(error) => return error.fmt(f),
+            Self::Hybrid(error) => return error.fmt(f),
+        })
+    }
+}
+
+impl core::error::Error for ConfigError {}
+
+/// What one member needs for one start, beside its files.
+///
+/// ```
+/// # use quorate::{id::NodeId, member::{Config, Keys, Start}};
+/// fn start<S, K: Keys>(config: &Config, first_state: S, keys: K, random: u64) -> Start<S, K> {
+///     Start::new(config, NodeId::new(1), first_state, random).with_keys(keys)
+/// }
+/// ```
+pub struct Start<S, K = NoKeys> {
+    pub(super) config: Config,
+    pub(super) node: NodeId,
+    pub(super) state: S,
+    pub(super) random: u64,
+    pub(super) keys: Option<K>,
+}
+
+impl<S> Start<S> {
+    /// For the member on this node. A node that is no founder joins the group. `state` is the state before the first command, the same at
+    /// all members and at each start. `random` must be drawn anew for each start.
+    pub fn new(config: &Config, node: NodeId, state: S, random: u64) -> Self {
+        Self { config: config.clone(), node, state, random, keys: None }
+    }
+
+    /// The same for a [`Hybrid`](super::Hybrid) member with these keys.
+    pub fn with_keys<K: Keys>(self, keys: K) -> Start<S, K> {
+        let Self { config, node, state, random, .. } = self;
+        Start { config, node, state, random, keys: Some(keys) }
+    }
+}

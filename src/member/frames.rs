@@ -1,0 +1,143 @@
+//! The frames between members. Each has a [`Head`], and then a message or a fragment of one.
+//!
+//! A fragment names its message by a digest of the content. So when a protocol repeats a message, the repetition fills the gaps.
+
+use super::Output;
+use super::mode::{Context, Run};
+use crate::bounded::{List, Map};
+use crate::codec::{Count, NoRoom, Sink, digest};
+use crate::event::{Event, Ignored};
+use crate::id::NodeId;
+use crate::limits::{MESSAGE, MOST, by_backend};
+use crate::rng::Rng;
+
+/// How many incomplete messages are kept of one node, and of all.
+const OF_ONE_NODE: usize = by_backend(8, 1);
+const INCOMPLETE: usize = by_backend(OF_ONE_NODE * MOST.members, 4);
+/// The most fragments of a message. All but the last have more than 256 bytes.
+const FRAGMENTS: usize = MESSAGE / 256;
+
+/// Something that writes itself, in the same way each time.
+pub(super) type Encoding<'a> = &'a dyn Fn(&mut dyn Sink) -> Result<(), NoRoom>;
+type Message = List<u8, MESSAGE>;
+
+pub(super) fn length_of(it: Encoding<'_>) -> usize {
+    let mut count = Count(0);
+    let _ = it(&mut count);
+    count.0
+}
+
+/// The bytes of an encoding, if they are at most `most`.
+pub(super) fn bytes_of<const N: usize>(most: usize, it: Encoding<'_>) -> Option<List<u8, N>> {
+    let mut bytes = List::new();
+    (it(&mut bytes).is_ok() && bytes.len() <= most).then_some(bytes)
+}
+
+/// FNV-1a of the bytes so far. It finds damage, and no forgery.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Checksum(pub(super) u64);
+
+impl Checksum {
+    pub(super) const NEW: Self = Self(0xcbf2_9ce4_8422_2325);
+}
+
+impl Sink for Checksum {
+    fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
+        self.0 = bytes
+            .iter()
+            .fold(self.0, |sum, it| (sum ^ u64::from(*it)).wrapping_mul(0x0100_0000_01b3));
+        Ok(())
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Head {
+    /// The fingerprint of the group's configuration, and the number of its modes.
+    pub(super) group: (u64, u8),
+    pub(super) run: Run,
+    pub(super) fragment: Option<Fragment>,
+}
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct Fragment {
+    digest: u64,
+    count: u16,
+    nth: u16,
+}
+
+crate::impl_codec!(struct Head { group, run, fragment });
+crate::impl_codec!(struct Fragment { digest, count, nth });
+
+impl Context<'_> {
+    /// Sends a message to another node.
+    pub(super) fn send(&mut self, to: NodeId, message: Encoding<'_>) {
+        let head = Head { group: self.own.group, run: self.own.run, fragment: None };
+        match bytes_of(self.own.config.frame, encoding!(head; |sink| message(sink))) {
+            Some(bytes) => self.output(Output::Send { to, bytes }),
+            None => self.send_fragments(to, head, message).unwrap_or_else(|| {
+                self.event(Event::Unheeded { from: self.own.node, why: Ignored::NoRoom });
+            }),
+        }
+    }
+
+    #[inline(never)]
+    fn send_fragments(&mut self, to: NodeId, head: Head, message: Encoding<'_>) -> Option<()> {
+        let (whole, frame): (Message, _) = (bytes_of(MESSAGE, message)?, self.own.config.frame);
+        let with = |it| Head { fragment: Some(it), ..head };
+        let all = whole.chunks(frame.saturating_sub(Count::of(&with(Fragment::default()))).max(1));
+        let (digest, count) = (digest(&whole), u16::try_from(all.len()).ok()?);
+        // A full buffer drops the end of a burst, so each repetition begins at another fragment.
+        let first =
+            usize::try_from(Rng::new(self.now.mono.as_micros()).below(count.into())).ok()?;
+        for (part, nth) in all.zip(0..count).cycle().skip(first).take(count.into()) {
+            let bytes = bytes_of(
+                frame,
+                encoding!(with(Fragment { digest, count, nth }); |sink| sink.put(part)),
+            )?;
+            self.output(Output::Send { to, bytes });
+        }
+        Some(())
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+struct Incomplete {
+    name: (NodeId, u64),
+    /// The fragments in the order of their arrival, and where each is.
+    bytes: Message,
+    places: Map<u16, (usize, usize), FRAGMENTS>,
+}
+
+/// The messages that lack a fragment. The one that has grown last is the last.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) struct Fragments(List<Incomplete, INCOMPLETE>);
+
+impl Fragments {
+    /// Takes a fragment, and returns the message that it completes.
+    #[inline(never)]
+    pub(super) fn take(
+        &mut self,
+        from: NodeId,
+        fragment: Fragment,
+        bytes: &[u8],
+    ) -> Option<Message> {
+        let name = (from, fragment.digest);
+        let known = self.0.iter().position(|it| it.name == name).and_then(|at| self.0.remove(at));
+        let mut it = known.unwrap_or(Incomplete { name, bytes: List::new(), places: Map::new() });
+        if it.places.get(&fragment.nth).is_none() {
+            let start = it.bytes.len();
+            it.bytes.extend(bytes).ok()?;
+            it.places.insert(fragment.nth, (start, it.bytes.len())).ok()?;
+        }
+        if it.places.len() >= fragment.count.into() {
+            let mut whole = Message::new();
+            it.places.values().try_for_each(|at| whole.extend(it.bytes.get(at.0..at.1)?).ok())?;
+            return (digest(&whole) == fragment.digest).then_some(whole);
+        }
+        if self.0.is_full() || self.0.iter().filter(|it| it.name.0 == from).count() >= OF_ONE_NODE {
+            self.0.remove(self.0.iter().position(|it| it.name.0 == from).unwrap_or(0));
+        }
+        let _ = self.0.push(it);
+        None
+    }
+}

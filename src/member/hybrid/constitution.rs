@@ -1,0 +1,136 @@
+//! The state machine of the council: the charter, which also understands "add this node" and "remove that one".
+
+use crate::bounded::List;
+use crate::codec::{Malformed, NoRoom, Sink, decode_all};
+use crate::group::wiring::Governing;
+use crate::group::{Answer, Charter, Decree, OPERATOR, Seat, Seats};
+use crate::id::{ClientId, Members, NodeId, Slot};
+use crate::limits::MOST;
+use crate::member::config::{Nodes, RULES};
+use crate::member::encoded::Command;
+use crate::member::keys::HashOf;
+use crate::member::requests::Change;
+use crate::member::{Config, Keys, Node};
+use crate::rules::RulesNumber;
+use crate::state_machine::{Position, StateMachine};
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Constitution<K> {
+    charter: Charter<Command, HashOf<K>>,
+    /// The charter lists the nodes only from the first change on.
+    founders: Nodes,
+    /// The slots that members can have.
+    slots: Members,
+}
+
+impl<K: Keys> Constitution<K> {
+    pub(super) fn new(config: &Config) -> Self {
+        let limits = config.limits();
+        Self {
+            charter: Charter::with_rules(config.founding_slots(), &limits, RULES),
+            founders: config.founders.clone(),
+            slots: Members::first(limits.members),
+        }
+    }
+
+    /// The node that has a slot, or had it last.
+    pub(super) fn node_at(&self, slot: Slot) -> Option<Node> {
+        let listed =
+            self.charter.seats().get(slot.position()).map(|it| Node::new(it.node).with_key(it.key));
+        listed.or(self.founders.get(slot.position()).copied())
+    }
+
+    /// Those of all slots.
+    pub(super) fn nodes(&self) -> Nodes {
+        List::first_of(self.slots.iter().map_while(|it| self.node_at(it)))
+    }
+
+    pub(super) fn slot_of(&self, node: NodeId) -> Option<Slot> {
+        self.slots.iter().find(|it| self.node_at(*it).is_some_and(|it| it.id == node))
+    }
+
+    /// The decree for a change. `None` if a new node finds no slot, or its id was used.
+    fn decree_for(&self, change: &Change) -> Option<Decree<Command>> {
+        let seat = |it: Node| Seat::new(it.id, it.key?, ["", ""]);
+        let (nodes, present) = (self.nodes(), self.charter.members());
+        let mut seats = Seats::first_of(nodes.iter().filter_map(|it| seat(*it)));
+        let members = match *change {
+            Change::Remove(node) => present.minus(self.slot_of(node).into_iter().collect()),
+            Change::Add(node, key) => {
+                let new = Node::new(node).with_key(key);
+                let slot = if let Some(slot) = self.slot_of(node) {
+                    Some(slot)
+                        .filter(|it| present.contains(*it) && self.node_at(*it) == Some(new))?
+                } else if nodes.len() < MOST.members {
+                    seats.push(seat(new)?).ok()?;
+                    self.slots.iter().nth(nodes.len())?
+                } else {
+                    // The slot whose owner came first, so that one that has just left can still serve the others.
+                    let slot = self.slots.minus(present).iter().min_by_key(|it| {
+                        (self.charter.former().contains(*it), self.node_at(*it).map(|it| it.id))
+                    })?;
+                    *seats.get_mut(slot.position())? = seat(new)?;
+                    slot
+                };
+                present.with(slot)
+            }
+        };
+        Some(Decree::Seat { generation: self.charter.generation(), members, seats })
+    }
+}
+
+impl<K: Keys> Governing<Command, HashOf<K>> for Constitution<K> {
+    fn charter(&self) -> &Charter<Command, HashOf<K>> {
+        &self.charter
+    }
+}
+
+impl<K: Keys> StateMachine for Constitution<K> {
+    type Command = Decree<Command>;
+    type Response = Answer;
+
+    const IGNORES_TIME: bool = Charter::<Command, HashOf<K>>::IGNORES_TIME;
+
+    fn apply(&mut self, at: Position, decree: &Self::Command) -> Answer {
+        self.charter.apply(at, decree)
+    }
+
+    fn apply_request(
+        &mut self,
+        request: (ClientId, u64),
+        at: Position,
+        decree: &Self::Command,
+    ) -> Answer {
+        let (OPERATOR, [Command::Whole(bytes)]) = (request.0, decree.critical_commands()) else {
+            return self.charter.apply_request(request, at, decree);
+        };
+        let Ok(change) = decode_all(bytes) else { return Answer::NotAllowed };
+        // A change that is under way has listed its node already.
+        let refusal = if self.charter.is_closing() { Answer::Overtaken } else { Answer::Taken };
+        self.decree_for(&change).map_or(refusal, |it| self.charter.apply_request(request, at, &it))
+    }
+
+    fn entries_taken_by(decree: &Self::Command) -> u64 {
+        Charter::<_, HashOf<K>>::entries_taken_by(decree)
+    }
+
+    fn council(&self) -> Option<Members> {
+        self.charter.council()
+    }
+
+    fn has_new_owner(&self, client: ClientId) -> bool {
+        self.charter.has_new_owner(client)
+    }
+
+    fn rules_number(&self) -> Option<RulesNumber> {
+        self.charter.rules_number()
+    }
+
+    fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        self.charter.snapshot(sink)
+    }
+
+    fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+        self.charter.restore(bytes)
+    }
+}

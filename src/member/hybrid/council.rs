@@ -1,0 +1,315 @@
+//! The messages and the records of the council's member.
+
+use super::Hybrid;
+use super::constitution::Constitution;
+use super::critical::Callers;
+use super::keyring::{Checked, Keyring, payload_digest, state_digest};
+use super::messages::Topic;
+use crate::bounded::Shared;
+use crate::certificates::{Accusation, Rejected, Sign, Signed, Verify};
+use crate::codec::{Codec, Malformed, decode_all};
+use crate::council::Council;
+use crate::council::member::{Decoded, Host, Packet, Part, Record, Witness};
+use crate::event::Event;
+use crate::group::Decree;
+use crate::group::wiring::Governing;
+use crate::id::{ClientId, Digest, Members, Slot};
+use crate::limits::FRAME;
+use crate::member::encoded::Command;
+use crate::member::frames::{Encoding, bytes_of};
+use crate::member::mode::Context;
+use crate::member::records::Kind;
+use crate::member::requests::{SignedDecree, Verdict};
+use crate::member::{Keys, Output, State};
+use crate::membership::detector;
+use crate::pbft::{Checkpoint, Message, Receipt};
+use crate::time::Now;
+
+/// A [`Packet`] without its long part, which follows it.
+#[derive(Clone, Copy)]
+pub(super) enum Subject {
+    Message,
+    ViewChange,
+    NewView,
+    Stable,
+    Request,
+    NeedPayload(Digest),
+    Payload(Digest),
+    NeedState(Checkpoint),
+    State(Checkpoint),
+    Detector(detector::Message),
+}
+
+crate::impl_codec!(enum Subject {
+    0 => Message,
+    1 => ViewChange,
+    2 => NewView,
+    3 => Stable,
+    4 => Request,
+    5 => NeedPayload(digest),
+    6 => Payload(digest),
+    7 => NeedState(checkpoint),
+    8 => State(checkpoint),
+    9 => Detector(message),
+});
+
+/// What the host of the council's member keeps.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Surroundings<K: Keys> {
+    pub(super) ring: Keyring<K>,
+    pub(super) witness: Witness<K::Proof>,
+    pub(super) callers: Callers,
+}
+
+impl<K: Keys> Surroundings<K> {
+    pub(super) const fn with<'a, 'b>(
+        &'a mut self,
+        cx: &'a mut Context<'b>,
+    ) -> CouncilHost<'a, 'b, K> {
+        CouncilHost { own: self, cx }
+    }
+}
+
+pub(super) struct CouncilHost<'a, 'b, K: Keys> {
+    own: &'a mut Surroundings<K>,
+    cx: &'a mut Context<'b>,
+}
+
+pub(super) fn record_state(checkpoint: Checkpoint, state: &[u8], cx: &mut Context<'_>) {
+    cx.record(Kind::CouncilState, encoding!(checkpoint; |sink| sink.put(state)));
+}
+
+impl<K: Keys> Host<Constitution<K>, K::Proof, SignedDecree<K::Proof>> for CouncilHost<'_, '_, K> {
+    fn signer(&self) -> &impl Sign<K::Proof> {
+        &self.own.ring
+    }
+
+    fn name_of(&self, request: &SignedDecree<K::Proof>) -> Digest {
+        self.own.ring.name_of(request)
+    }
+
+    fn payload_digest(&self, bytes: &[u8]) -> Digest {
+        payload_digest::<K>(bytes)
+    }
+
+    fn state_digest(&self, bytes: &[u8]) -> Digest {
+        state_digest::<K>(bytes)
+    }
+
+    fn decode(&self, payload: &[u8]) -> Option<Decoded<Decree<Command>>> {
+        self.own.ring.decode_all(&self.cx.own.config, payload, |_| {})
+    }
+
+    fn send(&mut self, to: Members, packet: Packet<'_, K::Proof, SignedDecree<K::Proof>>) {
+        let ring = &self.own.ring;
+        let mut send = |subject, rest: Encoding<'_>| {
+            for node in to.iter().filter_map(|it| ring.nodes.get(it.position())) {
+                self.cx.send(
+                    node.id,
+                    encoding!(Topic::Council(ring.generation(), subject); |sink| rest(sink)),
+                );
+            }
+        };
+        match packet {
+            Packet::Message(it, payload) => {
+                send(Subject::Message, encoding!(it; |sink| sink.put(payload.unwrap_or_default())));
+            }
+            Packet::ViewChange(it) => send(Subject::ViewChange, encoding!(it)),
+            Packet::NewView(it) => send(Subject::NewView, encoding!(it)),
+            Packet::Stable(it) => send(Subject::Stable, encoding!(it)),
+            Packet::Request(it) => send(Subject::Request, encoding!(it)),
+            Packet::NeedPayload(it) => send(Subject::NeedPayload(it), encoding!(())),
+            Packet::Payload(it, both) => {
+                send(Subject::Payload(it), &|sink| both.iter().try_for_each(|it| sink.put(it)));
+            }
+            Packet::NeedState(it) => send(Subject::NeedState(it), encoding!(())),
+            Packet::State(it, bytes) => send(Subject::State(it), &|sink| sink.put(bytes)),
+            Packet::Detector(it) => send(Subject::Detector(it), encoding!(())),
+        }
+    }
+
+    fn record(&mut self, record: Record<'_, K::Proof>) {
+        match record {
+            Record::Image => self.cx.record(Kind::CouncilImage, encoding!(())),
+            Record::Write(write, certificate, new_view) => {
+                self.cx.record(Kind::CouncilWrite, encoding!(write, certificate, new_view.cloned()))
+            }
+            Record::Payload(at, bytes) => {
+                self.cx.record(Kind::Payload, encoding!(at; |sink| sink.put(bytes)))
+            }
+            Record::Executed(all) => {
+                self.cx.record(Kind::Executed, &|sink| Codec::encode_each(all, sink))
+            }
+        };
+    }
+
+    fn write(&mut self, receipt: Option<Receipt>) {
+        if let Some(receipt) = receipt {
+            self.cx.journal.written.council = Some((self.own.ring.generation(), receipt));
+        }
+    }
+
+    fn store(&mut self, _: &Council<Constitution<K>>, checkpoint: Checkpoint, state: &[u8]) {
+        self.cx.journal.written.checkpoint = Some((self.own.ring.generation(), checkpoint));
+        record_state(checkpoint, state, self.cx);
+    }
+
+    fn answer(&mut self, council: &Council<Constitution<K>>, client: ClientId, name: Digest) {
+        if let Some((Some(answer), at)) = council.answer(client).map(|it| (it.response, it.at)) {
+            self.own.take_answer((client, name), answer, at.entry.index, self.cx);
+        }
+    }
+
+    fn refuse(
+        &mut self,
+        _: Now,
+        _: &Council<Constitution<K>>,
+        it: &Checked<K>,
+        _: u64,
+        is_void: bool,
+    ) {
+        if is_void {
+            self.own.conclude((it.request.client, it.name), &Verdict::<()>::Void, self.cx);
+        }
+    }
+
+    fn is_outdated(&self, state: &Constitution<K>, client: ClientId, sequence: u64) -> bool {
+        state.charter().is_outdated(client, sequence)
+    }
+
+    fn has_voted(&self, member: Slot) -> bool {
+        self.own.witness.has_voted(member)
+    }
+
+    fn accuse(&mut self, accusation: Accusation<K::Proof>) {
+        let (ring, slot) = (&self.own.ring, accusation.by());
+        // An event names the liar also if the evidence is too long.
+        let _ = accusation.try_each(ring, |said, proof| {
+            let by = ring.nodes.get(slot.position()).ok_or(())?.id;
+            let statement =
+                bytes_of(FRAME, &|sink| said.signed_bytes(&ring.scope, slot, sink)).ok_or(())?;
+            bytes_of(FRAME, encoding!(proof))
+                .map(|proof| self.cx.output(Output::Evidence { by, statement, proof }))
+                .ok_or(())
+        });
+    }
+
+    fn event(&mut self, event: Event) {
+        self.cx.event(event);
+    }
+}
+
+impl<S: State, K: Keys> Hybrid<S, K> {
+    /// Checks a packet of another member of the present council, if that is worth it, and passes it on.
+    pub(super) fn hear_council(
+        &mut self,
+        from: Slot,
+        subject: Subject,
+        bytes: &[u8],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Malformed> {
+        let (now, config, member) = (cx.now, &cx.own.config, &mut self.council);
+        let (host, rejected) = (&mut self.host.with(cx), |_: Rejected| Malformed);
+        self.wiring.hear(from);
+        member.note_heard(now, from, host);
+        match subject {
+            Subject::Message => self.hear_message(from, bytes, cx)?,
+            Subject::ViewChange => {
+                if let Some(it) = Some(decode_all(bytes)?)
+                    .filter(|it| member.wants(from, &Packet::ViewChange(it)))
+                {
+                    member.on_view_change(
+                        now,
+                        &Shared::new(host.own.ring.check_view_change(it).map_err(rejected)?),
+                        host,
+                    );
+                }
+            }
+            Subject::NewView => {
+                if let Some(it) =
+                    Some(decode_all(bytes)?).filter(|it| member.wants(from, &Packet::NewView(it)))
+                {
+                    member.on_new_view(
+                        now,
+                        &Shared::new(host.own.ring.check_new_view(it).map_err(rejected)?),
+                        host,
+                    );
+                }
+            }
+            Subject::Stable => {
+                if let Some(it) =
+                    Some(decode_all(bytes)?).filter(|it| member.wants(from, &Packet::Stable(it)))
+                {
+                    member.on_stable(now, host.own.ring.check_stable(it).map_err(rejected)?, host);
+                }
+            }
+            Subject::Request => {
+                if let Some(it) =
+                    Some(decode_all(bytes)?).filter(|it| member.wants(from, &Packet::Request(it)))
+                {
+                    self.take_request(from, self.check_request(config, it).ok_or(Malformed)?, cx);
+                }
+            }
+            Subject::Payload(digest)
+                if member.wants(from, &Packet::Payload(digest, [&[], bytes])) =>
+            {
+                match Part::named(digest) {
+                    Some(part) => member.on_part(now, from, part, bytes, host),
+                    None => member.on_payload(
+                        now,
+                        &host
+                            .own
+                            .ring
+                            .check_payload(config, (digest, bytes), |_| false)
+                            .ok_or(Malformed)?,
+                        host,
+                    ),
+                }
+            }
+            Subject::State(at)
+                if member.wants(from, &Packet::State(at, bytes))
+                    && state_digest::<K>(bytes) == at.state =>
+            {
+                member.on_state(now, at, bytes, host);
+            }
+            Subject::Payload(_) | Subject::State(_) => {}
+            Subject::NeedPayload(digest) => member.serve_payload(now, from, digest, host),
+            Subject::NeedState(at) => member.serve_state(now, from, at, host),
+            Subject::Detector(it) => member.on_detector_message(now, from, it, host),
+        }
+        Ok(())
+    }
+
+    /// Handles a vote, a checkpoint or a status. The payload of a proposal follows it.
+    fn hear_message(
+        &mut self,
+        from: Slot,
+        mut bytes: &[u8],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Malformed> {
+        let (signed, ring) = (Signed::<Message, K::Proof>::decode(&mut bytes)?, &self.host.ring);
+        if signed.from == from
+            && let Some(proof) = self.host.witness.note(&signed, &ring.scope)
+        {
+            cx.record(Kind::Witness, encoding!(proof));
+        }
+        if !self.council.wants(from, &Packet::Message(&signed, None)) {
+            return Ok(());
+        }
+        ring.check_sender((signed.what.into(), from, &signed.signature)).map_err(|_| Malformed)?;
+        let payload = match signed.what {
+            Message::Vote(it) if self.council.is_proposal(from, &signed.what) => ring
+                .check_payload(&cx.own.config, (it.value.digest, bytes), |it| {
+                    self.council.has_request(&it.signed)
+                }),
+            _ => None,
+        };
+        self.council.on_message(
+            cx.now,
+            &crate::certificates::Checked::attest(signed),
+            payload,
+            &mut self.host.with(cx),
+        );
+        Ok(())
+    }
+}

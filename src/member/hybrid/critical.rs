@@ -1,0 +1,144 @@
+//! Takes signed requests to the council, and answers their clients.
+
+use super::council::Surroundings;
+use super::keyring::Checked;
+use super::{Hybrid, Phase};
+use crate::bounded::{List, Map};
+use crate::codec::{Codec, decode_all};
+use crate::council::member::{Host, Packet};
+use crate::group::wiring::Wiring;
+use crate::group::{Answer, client_of};
+use crate::id::{ClientId, Digest, EntryId, Index, Slot};
+use crate::limits::MOST;
+use crate::member::frames::Encoding;
+use crate::member::mode::Context;
+use crate::member::requests::{
+    Attempt, Caller, DECREE, Reply, SignedDecree, Verdict, name_of_answer,
+};
+use crate::member::{Config, Keys, State};
+use crate::pbft::CLIENT;
+use crate::replica::Outcome;
+
+/// The clients that wait.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) struct Callers {
+    /// The name of each one's request, and its position in the council once that has accepted it.
+    all: Map<ClientId, (Caller, Digest, Option<Index>), { MOST.sessions }>,
+    /// The last certified entry at which none of them had a response.
+    checked_at: Option<EntryId>,
+}
+
+impl<K: Keys> Surroundings<K> {
+    /// The council has executed a request. An accepted command is answered once it has taken effect here.
+    pub(super) fn take_answer(
+        &mut self,
+        request: (ClientId, Digest),
+        answer: Answer,
+        at: Index,
+        cx: &mut Context<'_>,
+    ) {
+        match self.callers.all.get_mut(&request.0).filter(|it| it.1 == request.1) {
+            Some(it) if answer == Answer::Accepted => {
+                (it.2, self.callers.checked_at) = (Some(at), None);
+            }
+            _ => self.conclude(request, &Verdict::<()>::Said(answer), cx),
+        }
+    }
+
+    /// Answers a request, if its client waits here.
+    pub(super) fn conclude(
+        &mut self,
+        (client, name): (ClientId, Digest),
+        verdict: &Verdict<impl Codec>,
+        cx: &mut Context<'_>,
+    ) {
+        if let Some(&(to, ..)) = self.callers.all.get(&client).filter(|it| it.1 == name) {
+            self.callers.all.remove(&client);
+            if !self.sign_answer(to, name, encoding!(verdict), cx) {
+                self.sign_answer(to, name, encoding!(Verdict::<()>::TooLong), cx);
+            }
+        }
+    }
+
+    fn sign_answer(
+        &self,
+        to: Caller,
+        request: Digest,
+        verdict: Encoding<'_>,
+        cx: &mut Context<'_>,
+    ) -> bool {
+        let proof = self.ring.keys.sign(name_of_answer::<K>(request, verdict).bytes());
+        cx.answer(to, encoding!(Reply::Signed, proof; |sink| verdict(sink)))
+    }
+}
+
+impl<S: State, K: Keys> Hybrid<S, K> {
+    pub(super) fn serve_client(&mut self, from: Caller, bytes: &[u8], cx: &mut Context<'_>) {
+        let (config, ring) = (&cx.own.config, &self.host.ring);
+        let request = match decode_all::<SignedDecree<K::Proof>>(bytes) {
+            _ if self.phase != Phase::Running => return cx.reply(from, Reply::Busy),
+            Ok(it) if it.decree.is_empty() && ring.is_genuine(config, ring.name_of(&it), &it) => {
+                let last = Verdict::<()>::Last(self.council.last_number(it.client));
+                self.host.sign_answer(from, ring.name_of(&it), encoding!(last), cx);
+                return;
+            }
+            // The signed attempt keeps the answer from going to another client's attempt.
+            other => other
+                .ok()
+                .filter(|it| it.salt == from.attempt)
+                .and_then(|it| self.check_request(config, it)),
+        };
+        let Some(request) = request else { return cx.reply(from, Reply::Rejected) };
+        // There is room for each client that has a key.
+        let _ = self.host.callers.all.insert(request.request.client, (from, request.name, None));
+        self.take_request(CLIENT, request, cx);
+    }
+
+    pub(super) fn check_request(
+        &self,
+        config: &Config,
+        signed: SignedDecree<K::Proof>,
+    ) -> Option<Checked<K>> {
+        let ring = &self.host.ring;
+        ring.decode(config, signed).filter(|it| {
+            self.council.has_request(&it.signed) || ring.is_genuine(config, it.name, &it.signed)
+        })
+    }
+
+    pub(super) fn take_request(&mut self, from: Slot, it: Checked<K>, cx: &mut Context<'_>) {
+        if let Some(input) = Wiring::announce(&self.council, &it.request) {
+            let _ = self.step(input, cx);
+        }
+        self.council.on_request(cx.now, from, it, &mut self.host.with(cx));
+    }
+
+    /// Sends a request of this member to all members of the council, itself included.
+    pub(super) fn submit_decree(
+        &mut self,
+        sequence: u64,
+        decree: List<u8, DECREE>,
+        cx: &mut Context<'_>,
+    ) {
+        let (ring, salt) = (&self.host.ring, Attempt { client: 0, number: 0 });
+        let (_, signed) =
+            SignedDecree { client: client_of(ring.me), sequence, salt, decree, proof: () }
+                .sign(&ring.keys, ring.scope.configuration);
+        if let Some(request) = ring.decode(&cx.own.config, signed) {
+            self.host.with(cx).send(self.council.others(), Packet::Request(&request.signed));
+            self.take_request(self.host.ring.me, request, cx);
+        }
+    }
+
+    /// Answers the critical commands that have taken effect here. Only an opening gives them effect, so most steps look at none.
+    pub(super) fn answer_applied(&mut self, cx: &mut Context<'_>) {
+        let certified = self.group.replica().applied().entry.min(self.group.opening().end.entry);
+        if self.host.callers.checked_at.replace(certified) == Some(certified) {
+            return;
+        }
+        for (&client, &(_, name, at)) in self.host.callers.all.clone().iter() {
+            if let Some(Outcome::Done(response)) = at.map(|at| self.group.outcome(client, at)) {
+                self.host.conclude((client, name), &Verdict::Applied(response.clone()), cx);
+            }
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! Each change of the members ends a council, and the next *generation* of it begins from the last state. The group goes on meanwhile.
+//!
+//! A member keeps the signed ends, for nodes that were away or are new. It believes an end if more of the members that it trusts have
+//! signed it than may lie. It trusts the members of its generation, or its contacts while it has none.
+
+use super::constitution::Constitution;
+use super::keyring::state_digest;
+use super::messages::Topic;
+use super::recovery::{new_council, new_group};
+use super::{Hybrid, Phase};
+use crate::bounded::{List, Map, Ring};
+use crate::certificates::SignedStable;
+use crate::codec::{Malformed, decode_all};
+use crate::council::Council;
+use crate::council::member::StateBytes;
+use crate::group::wiring::{Governing, Wiring};
+use crate::id::{Index, NodeId};
+use crate::limits::{MOST, by_backend};
+use crate::member::mode::Context;
+use crate::member::records::{Kind, Records};
+use crate::member::{Config, Keys, PublicKey, RecoverError, State};
+use crate::pbft::Statement;
+use crate::quorum;
+use crate::state_machine::StateMachine;
+use crate::time::Instant;
+
+/// How many ends a member keeps. A node that has missed more must trust enough signers of the oldest, or join anew.
+const ENDS: usize = by_backend(256, 2);
+
+/// The last state of a council, with the signatures of its checkpoint.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct End<P> {
+    pub(super) proof: SignedStable<P>,
+    pub(super) state: StateBytes,
+}
+
+crate::impl_codec!(struct End<P> { proof, state });
+
+impl<P> End<P> {
+    pub(super) fn constitution<K: Keys>(
+        &self,
+        config: &Config,
+    ) -> Result<Constitution<K>, Malformed> {
+        let mut it = Constitution::new(config);
+        it.restore(Council::<Constitution<K>>::state_in(&self.state)?).map(|()| it)
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Generations<P> {
+    /// Each with the generation that it begins, and the highest id of a node up to there.
+    pub(super) ends: Ring<(u32, NodeId, End<P>), ENDS>,
+    /// The first generation that this member knows itself to be in.
+    pub(super) seated_in: u32,
+    /// The record by which it has joined in this run, or zero.
+    pub(super) joined_with: u64,
+    /// Until when each node of another generation gets no further message about that.
+    pauses: Map<NodeId, Instant, { 2 * MOST.members }>,
+}
+
+impl<P> Generations<P> {
+    pub(super) const fn new(seated_in: u32) -> Self {
+        Self { ends: Ring::new(), seated_in, joined_with: 0, pauses: Map::new() }
+    }
+
+    pub(super) fn keep<K: Keys>(&mut self, end: End<P>, next: &Constitution<K>) {
+        self.ends.drop_front(usize::from(self.ends.room() == 0));
+        let highest = next.nodes().iter().map(|it| it.id).max().unwrap_or(NodeId::ZERO);
+        let _ = self.ends.push((next.charter().generation(), highest, end));
+    }
+}
+
+impl<S: State, K: Keys> Hybrid<S, K> {
+    /// The generation of this member's council, once it has had a seat.
+    pub(super) fn generation(&self) -> Option<u32> {
+        (!matches!(self.phase, Phase::Outside(_))).then(|| self.host.ring.generation())
+    }
+
+    /// Asks a node that is ahead for the next end, or sends the next one to a node that is behind.
+    pub(super) fn compare_generations(
+        &mut self,
+        node: NodeId,
+        theirs: Option<u32>,
+        cx: &mut Context<'_>,
+    ) {
+        let (own, Generations { ends, pauses, .. }) = (self.generation(), &mut self.generations);
+        let next = ends.iter().find(|it| Some(it.0) > theirs && node <= it.1);
+        pauses.retain(|_, until| cx.now.mono < *until);
+        if (theirs > own || next.is_some())
+            && pauses.get(&node).is_none()
+            && pauses.insert(node, cx.now.mono.after(cx.own.config.timeout.divided(4))).is_ok()
+        {
+            match next {
+                Some((.., end)) => cx.send(node, encoding!(Topic::End, end)),
+                None => cx.send(node, encoding!(Topic::NeedEnd(own))),
+            }
+        }
+    }
+
+    pub(super) fn hear_end(&mut self, bytes: &[u8], cx: &mut Context<'_>) -> Result<(), Malformed> {
+        let (end, ring) = (decode_all::<End<K::Proof>>(bytes)?, &self.host.ring);
+        let (next, SignedStable { stable, certificate }) =
+            (end.constitution::<K>(&cx.own.config)?, &end.proof);
+        let ended = next.charter().generation().checked_sub(1).ok_or(Malformed)?;
+        let trusted: List<PublicKey, { MOST.members }> = match self.generation() {
+            Some(own) if ended < own => return Ok(()),
+            Some(_) => List::first_of(ring.bounds.members.iter().filter_map(|it| ring.key_at(it))),
+            None if next.slot_of(cx.own.node).is_none() => return Ok(()),
+            None => List::first_of(cx.own.config.contacts.iter().filter_map(|it| it.key)),
+        };
+        let has_signed = |key: &&PublicKey| {
+            let mut all = stable.signers.iter().zip(certificate.signatures.iter());
+            let own = all.find(|it| next.node_at(it.0).and_then(|it| it.key) == Some(**key));
+            own.is_some_and(|(slot, proof)| {
+                ring.has_signed(key, ended, (Statement::Checkpoint(stable.checkpoint), slot, proof))
+            })
+        };
+        if state_digest::<K>(&end.state) != stable.checkpoint.state
+            || trusted.iter().filter(has_signed).count() <= quorum::liars(trusted.len())
+        {
+            return Err(Malformed);
+        }
+        self.enter(end, cx).map_err(|_| Malformed)
+    }
+
+    /// Goes on to the next council if this one has ended, and its last checkpoint is stable. Returns whether it did.
+    pub(super) fn follow_end(&mut self, cx: &mut Context<'_>) -> bool {
+        let end = self.council.last_state().and_then(|(proof, state)| {
+            Some(End { proof: proof.clone(), state: List::copy_of(state)? })
+        });
+        end.is_some_and(|it| self.enter(it, cx).is_ok())
+    }
+
+    /// Replaces the council by the one that follows an end.
+    #[inline(never)]
+    fn enter(&mut self, end: End<K::Proof>, cx: &mut Context<'_>) -> Result<(), RecoverError> {
+        let mut council = new_council::<K>(cx.own, Some(&end))?;
+        council.resume([(end.proof.stable.checkpoint, &*end.state)])?;
+        council.inherit(&self.council);
+        let next = council.council().state();
+        if self.generation().is_none() {
+            let (slot, charter) = (next.slot_of(cx.own.node).ok_or(Malformed)?, next.charter());
+            if next.node_at(slot).and_then(|it| it.key) != Some(self.host.ring.keys.public()) {
+                self.phase = Phase::Stopped(crate::member::Stop::OtherKey);
+                return Ok(());
+            }
+            // If the slot may have had another owner, the changes that both take without a quorum need different actors.
+            let since = if charter.seats().is_full() {
+                charter.opening().end.entry.index
+            } else {
+                Index::ZERO
+            };
+            let state = self.group.replica().state().clone();
+            self.group = new_group(
+                cx.now,
+                cx.own,
+                ((slot, since), charter.members()),
+                state,
+                Records::default(),
+            )?;
+            (self.host.ring.me, self.generations.seated_in) = (slot, charter.generation());
+            self.record_seat(cx);
+        }
+        cx.record(Kind::End, encoding!(end));
+        self.generations.keep(end, next);
+        self.host.ring.follow(&council);
+        (self.wiring, self.council) = (Wiring::new(self.host.ring.me, council.others()), council);
+        self.council.write_image(None, &mut self.host.with(cx));
+        self.phase = self.first_phase(cx.own.node);
+        Ok(())
+    }
+}

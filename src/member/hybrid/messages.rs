@@ -1,0 +1,271 @@
+//! The messages between hybrid members, and the outputs of the group.
+
+use super::constitution::Constitution;
+use super::council::Subject;
+use super::{Hybrid, Phase};
+use crate::bounded::List;
+use crate::codec::{Codec, Malformed};
+use crate::event::{Event, Ignored};
+use crate::group::wiring::{Next, Place};
+use crate::group::{Checkpoint, Fetch, Group, HeldBack, Input, Output, Segment};
+use crate::id::{Members, NodeId, Slot};
+use crate::limits::{MOST, inline};
+use crate::machine::{Collect, Machine, Refused};
+use crate::member::encoded::{Command, Encoded};
+use crate::member::frames::{Encoding, bytes_of};
+use crate::member::keys::HashOf;
+use crate::member::mode::{Context, ForMerging, Run};
+use crate::member::requests::DECREE;
+use crate::member::{Keys, State, log};
+use crate::replica::{self, Header};
+
+/// How a message begins.
+#[derive(Clone, Copy)]
+pub(super) enum Topic {
+    /// A message of Raft. Its entries follow.
+    Log(Header),
+    Fetch(Fetch),
+    Segment(Segment),
+    /// Asks for the first chunk of a certified state, or for a later one.
+    NeedState(Checkpoint),
+    NeedChunk(Place),
+    /// A chunk of a state of this length follows.
+    Chunk(Place, u32),
+    HeldBack(HeldBack),
+    Merging,
+    /// A packet of the council of this generation.
+    Council(u32, Subject),
+    /// A member of this generation with new files asks whether it has taken part before.
+    Question(u32),
+    /// The answer to that, for the generation and the run that have asked.
+    Testimony(u32, u64),
+    /// Asks for the end of this generation, or for the one that has made the sender a member.
+    NeedEnd(Option<u32>),
+    End,
+    /// A removed member asks whether the receiver holds the opening of this epoch or a later one; and the answer that it does.
+    MayLeave(u32),
+    Holds(u32),
+}
+
+crate::impl_codec!(enum Topic {
+    0 => Log(header),
+    1 => Fetch(request),
+    2 => Segment(segment),
+    3 => NeedState(checkpoint),
+    4 => NeedChunk(place),
+    5 => Chunk(place, length),
+    6 => HeldBack(word),
+    7 => Merging,
+    8 => Council(generation, subject),
+    9 => Question(generation),
+    10 => Testimony(generation, run),
+    11 => NeedEnd(generation),
+    12 => End,
+    13 => MayLeave(epoch),
+    14 => Holds(epoch),
+});
+
+/// The outputs of the group that wait for the end of the step.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) struct Errands {
+    pub(super) decree: Option<(u64, List<u8, DECREE>)>,
+    pub(super) ends_turn: bool,
+    pub(super) state: Option<Checkpoint>,
+}
+
+impl<K: Keys> Constitution<K> {
+    pub(super) fn send(&self, to: Members, topic: Topic, rest: Encoding<'_>, cx: &mut Context<'_>) {
+        let me = cx.own.node;
+        for node in to.iter().filter_map(|it| self.node_at(it)).filter(|it| it.id != me) {
+            cx.send(node.id, encoding!(topic; |sink| rest(sink)));
+        }
+    }
+
+    pub(super) fn tell(&self, to: Members, topic: Topic, cx: &mut Context<'_>) {
+        self.send(to, topic, encoding!(()), cx);
+    }
+}
+
+/// Steps the group, and performs its outputs.
+pub(super) fn step_group<S: State, K: Keys>(
+    group: &mut Group<Encoded<S>, HashOf<K>>,
+    (nodes, errands): (&Constitution<K>, &mut Errands),
+    input: Input<'_, Command, HashOf<K>>,
+    cx: &mut Context<'_>,
+) -> Result<(), Refused> {
+    let mut outputs = List::<_, { inline(41 * MOST.members + 167) }>::new();
+    let result = group.step(cx.now, input, &mut Collect(&mut outputs, |it| cx.event(it)));
+    for &output in outputs.iter() {
+        match output {
+            Output::Replica(replica::Output::Send { to, header }) => nodes.send(
+                to,
+                Topic::Log(header),
+                &|sink| log::encode_body(group.replica(), &header, sink),
+                cx,
+            ),
+            Output::Replica(other) => log::perform(group.replica(), other, cx),
+            Output::Decree { sequence } => {
+                errands.decree =
+                    bytes_of(DECREE, encoding!(group.decree(sequence))).map(|it| (sequence, it));
+            }
+            Output::EndTurn => errands.ends_turn = true,
+            Output::Fetch { to, request } => {
+                nodes.tell(Members::only(to), Topic::Fetch(request), cx);
+            }
+            Output::Segment { to, segment } => nodes.send(
+                Members::only(to),
+                Topic::Segment(segment),
+                &|sink| group.entries_of(&segment).try_for_each(|it| it.encode(sink)),
+                cx,
+            ),
+            Output::HeldBack { to, word } => nodes.tell(to, Topic::HeldBack(word), cx),
+            Output::State(checkpoint) => {
+                // All are asked, because some may lie and others may not have it.
+                let [members, former] = group.members();
+                nodes.tell(members.and(former), Topic::NeedState(checkpoint), cx);
+                errands.state = Some(checkpoint);
+            }
+        }
+    }
+    result
+}
+
+impl<S: State, K: Keys> Hybrid<S, K> {
+    pub(super) fn receive<'a>(
+        &mut self,
+        (node, run): (NodeId, Run),
+        mut bytes: &'a [u8],
+        cx: &mut Context<'_>,
+    ) -> Result<ForMerging<'a>, Malformed> {
+        let ([members, former], own) = (self.group.members(), self.generation());
+        let slot = self.constitution().slot_of(node);
+        let in_council = slot.filter(|it| self.host.ring.bounds.members.contains(*it));
+        match (
+            Topic::decode(&mut bytes)?,
+            in_council,
+            slot.filter(|it| members.and(former).contains(*it)),
+        ) {
+            (Topic::End, ..) => self.hear_end(bytes, cx)?,
+            (Topic::NeedEnd(theirs), ..) => self.compare_generations(node, theirs, cx),
+            (
+                Topic::Council(theirs, _) | Topic::Question(theirs) | Topic::Testimony(theirs, _),
+                ..,
+            ) if Some(theirs) != own => self.compare_generations(node, Some(theirs), cx),
+            (Topic::MayLeave(epoch), ..) => self.release(node, epoch, cx),
+            (Topic::Holds(epoch), Some(from), _) => self.count_holder(from, epoch),
+            (Topic::Question(_), Some(from), _) => self.testify(from, run, cx),
+            (Topic::Testimony(_, asked), Some(from), _) if asked == cx.own.run.number => {
+                self.hear_testimony(from, bytes)?;
+            }
+            (Topic::Council(_, subject), Some(from), _) if self.phase == Phase::Running => {
+                self.tell_held_back(from, cx);
+                self.hear_council(from, subject, bytes, cx)?;
+            }
+            _ if !self.has_log() => {}
+            (Topic::Merging, _, Some(from)) => return Ok(Some((from, bytes))),
+            (topic, _, Some(from)) => self.hear_group(from, topic, bytes, cx)?,
+            (.., None) => cx.event(Event::Unheeded { from: node, why: Ignored::Stranger }),
+        }
+        Ok(None)
+    }
+
+    fn tell_held_back(&mut self, from: Slot, cx: &mut Context<'_>) {
+        if let Some((to, word)) = self.wiring.tell_held_back(cx.now, &self.group, from) {
+            self.constitution().tell(to, Topic::HeldBack(word), cx);
+        }
+    }
+
+    /// Only a group that has stopped refuses these inputs.
+    fn hear_group(
+        &mut self,
+        from: Slot,
+        topic: Topic,
+        bytes: &[u8],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Malformed> {
+        if !matches!(topic, Topic::HeldBack(_)) {
+            self.tell_held_back(from, cx);
+        }
+        match topic {
+            Topic::Log(header) => {
+                let (entries, chunk) = log::decode_body(&header, bytes)?;
+                let _ = self.step(
+                    Input::Replica(replica::Input::Message {
+                        from,
+                        header,
+                        entries: &entries,
+                        chunk,
+                    }),
+                    cx,
+                );
+            }
+            Topic::HeldBack(word) => _ = self.step(Input::HeldBack { from, word }, cx),
+            Topic::Fetch(request) => self.serve_entries(from, request, cx),
+            Topic::Segment(segment) => {
+                _ = self.step(
+                    Input::Segment { from, segment, entries: &log::decode_entries(bytes)? },
+                    cx,
+                );
+            }
+            Topic::NeedState(checkpoint) => {
+                if let Some(checkpoint) = self.wiring.states.admit(cx.now.mono, from, checkpoint) {
+                    self.send_chunk(from, Place { checkpoint, offset: 0 }, cx);
+                }
+            }
+            Topic::NeedChunk(place) => self.serve_chunk(from, place, cx),
+            Topic::Chunk(place, length) => {
+                match self.wiring.copies.take(from, place, length as usize, bytes) {
+                    Some(Next::Ask(next)) => {
+                        self.constitution().tell(Members::only(from), Topic::NeedChunk(next), cx);
+                    }
+                    Some(Next::Whole(state)) => {
+                        let _ = self.step(Input::State(&state), cx);
+                        // The group may be unable to take it yet, and then asks again.
+                        self.wiring.copies.forget(from);
+                    }
+                    None => {}
+                }
+            }
+            // Of the council, from a member that is not in it or to one that has left.
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Serves the requests of other members that have had to wait.
+    pub(super) fn serve_due(&mut self, cx: &mut Context<'_>) {
+        while let Some((from, request)) = self.wiring.segments.take_due(cx.now.mono) {
+            self.serve_entries(from, request, cx);
+        }
+        while let Some((from, place)) = self.wiring.chunks.take_due(cx.now.mono) {
+            self.serve_chunk(from, place, cx);
+        }
+    }
+
+    fn serve_entries(&mut self, from: Slot, request: Fetch, cx: &mut Context<'_>) {
+        if let Some(request) = self.wiring.segments.admit(cx.now.mono, from, request) {
+            let _ = self.step(Input::Fetch { from, request }, cx);
+        }
+    }
+
+    fn serve_chunk(&mut self, to: Slot, place: Place, cx: &mut Context<'_>) {
+        if let Some(place) = self.wiring.chunks.admit(cx.now.mono, to, place) {
+            self.send_chunk(to, place, cx);
+        }
+    }
+
+    fn send_chunk(&self, to: Slot, place: Place, cx: &mut Context<'_>) {
+        let Some(state) = self.group.state_at(&place.checkpoint) else { return };
+        if let (Some(chunk), Ok(length)) = (
+            place.chunk_of(state, super::recovery::sizes(&cx.own.config).part),
+            state.len().try_into(),
+        ) {
+            self.constitution().send(
+                Members::only(to),
+                Topic::Chunk(place, length),
+                &|sink| sink.put(chunk),
+                cx,
+            );
+        }
+    }
+}

@@ -1,0 +1,288 @@
+//! A member with Raft and PBFT: a [`Group`], and the member of the council that governs it.
+
+mod admission;
+mod constitution;
+mod council;
+mod critical;
+mod generations;
+mod keyring;
+mod messages;
+mod recovery;
+
+use super::encoded::{Command, Encoded};
+use super::frames::Encoding;
+use super::journal::Written;
+use super::mode::{Context, Drive, ForMerging, Own, Run};
+use super::records::Records;
+use super::requests::{Caller, SignedDecree};
+use super::{Keys, Mode, RecoverError, State, Status, Stop, keys::HashOf};
+use crate::codec::Malformed;
+use crate::council::member::{CouncilMember, Joining};
+use crate::group::wiring::{Governing, Wiring};
+use crate::group::{self, Group};
+use crate::id::{EntryId, Members, NodeId, Slot};
+use crate::machine::{Machine, Refused};
+use crate::replica::{self, Replica};
+use crate::time::{Instant, Now};
+use constitution::Constitution;
+use council::Surroundings;
+use generations::Generations;
+use messages::{Topic, step_group};
+
+/// How often the two machines take turns in one step at most. What is left makes the next step due at once.
+const TURNS: usize = 64;
+
+type CouncilOf<K> =
+    CouncilMember<Constitution<K>, <K as Keys>::Proof, SignedDecree<<K as Keys>::Proof>>;
+
+/// The [`Mode`] of a group in which Raft orders normal commands, and PBFT critical ones. Of `3f + 1` members, `f` may fail or lie.
+///
+/// A [critical](super::client::Request::Critical) command and its answer hold although members lie. A normal command and a read are safe
+/// against crashes only, until a later critical command covers them: see [`group`]. The state machine must refuse a command that has to be
+/// critical unless its [position is certified](crate::Position::is_certified).
+///
+/// The group needs at least four founders, each with [a key](super::Node::with_key). Their wall clocks must be within 250 ms of each other.
+/// A node joins when it runs with the group's [`Config`](super::Config), and the operator has [added](super::client::Request::Add) it.
+/// A member with erased files stops. One with older files counts among the `f`.
+///
+/// ```
+/// # use quorate::{id::NodeId, lease::Custody, member::*, time::Now};
+/// fn first_start<K: Keys>(now: Now, start: Start<Custody>, keys: K) -> Result<Member<Hybrid<Custody, K>>, RecoverError> {
+///     Member::recover(now, start.with_keys(keys), [&[], &[]])
+/// }
+/// ```
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Hybrid<S: State, K: Keys> {
+    group: Group<Encoded<S>, HashOf<K>>,
+    council: CouncilOf<K>,
+    wiring: Wiring,
+    host: Surroundings<K>,
+    generations: Generations<K::Proof>,
+    phase: Phase,
+    /// Whether the member may have signed something with these files.
+    has_joined: bool,
+    /// What the group wants of the council.
+    errands: messages::Errands,
+}
+
+/// How far a member takes part.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[allow(clippy::large_enum_variant, reason = "without an allocator, bytes must be inline")]
+enum Phase {
+    /// No council that it knows has it as a member. It asks its contacts again then.
+    Outside(Instant),
+    /// Its files are new, and it asks whether it has taken part before.
+    Asking(Joining),
+    /// It begins once this record is durable.
+    Beginning(u64),
+    Running,
+    /// It was removed, and serves the others until a quorum of them holds the opening. These have said so; it asks the rest again then.
+    Leaving(Members, Instant),
+    Left,
+    Stopped(Stop),
+}
+
+impl<S: State, K: Keys> Mode for Hybrid<S, K> {
+    type State = S;
+    type Keys = K;
+}
+
+impl<S: State, K: Keys> Hybrid<S, K> {
+    const fn constitution(&self) -> &Constitution<K> {
+        self.council.council().state()
+    }
+
+    /// Whether the group takes steps.
+    const fn has_log(&self) -> bool {
+        matches!(self.phase, Phase::Running | Phase::Leaving(..))
+    }
+
+    fn step(
+        &mut self,
+        input: group::Input<'_, Command, HashOf<K>>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Refused> {
+        if !self.has_log() {
+            return Err(Refused::NotLeader { leader: None });
+        }
+        step_group(&mut self.group, (self.council.council().state(), &mut self.errands), input, cx)
+    }
+
+    /// Tells the group what the council has decided, and gives it the time.
+    fn turn_of_group(&mut self, cx: &mut Context<'_>) {
+        if let Some(late) = self.wiring.follow(&self.council) {
+            late.for_each(|it| self.council.drop_request(cx.now, it, &mut self.host.with(cx)));
+            let state = self.council.council().state();
+            let _ = step_group(
+                &mut self.group,
+                (state, &mut self.errands),
+                group::Input::Charter(state.charter()),
+                cx,
+            );
+        }
+        if let Some(input) = self.wiring.accuse(self.council.council().pbft().accused()) {
+            let _ = self.step(input, cx);
+        }
+        if cx.is_due(self.group.deadline()) {
+            let _ = self.step(group::Input::Tick, cx);
+        }
+        self.serve_due(cx);
+        if let Some(checkpoint) = self.errands.state.take() {
+            self.wiring.copies.want(Some(checkpoint));
+        }
+        self.wiring.settle(cx.now.mono, self.group.mode());
+    }
+
+    /// Tells the council what the group wants, and gives it the time. Returns whether either may have more to do.
+    fn turn_of_council(&mut self, cx: &mut Context<'_>) -> bool {
+        let before = self.council.council().executed();
+        if core::mem::take(&mut self.errands.ends_turn) {
+            self.council.end_turn();
+        }
+        if let Some((sequence, decree)) = self.errands.decree.take() {
+            self.submit_decree(sequence, decree, cx);
+        }
+        if cx.is_due(self.council.deadline()) {
+            self.council.tick(cx.now, &mut self.host.with(cx));
+        }
+        if self.wiring.has_gathered(cx.now.mono, &self.council, None) {
+            self.council.release(cx.now, &mut self.host.with(cx));
+        }
+        self.follow_end(cx) || self.council.council().executed() != before
+    }
+}
+
+impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
+    const NUMBER: u8 = 2;
+
+    fn recover(
+        now: Now,
+        own: &Own,
+        (state, keys): (Encoded<S>, Option<K>),
+        records: Records<'_>,
+    ) -> Result<Self, RecoverError> {
+        Self::from_records(now, own, (state, keys.ok_or(super::ConfigError::Keys)?), records)
+    }
+
+    fn image(&mut self, cx: &mut Context<'_>) {
+        self.write_image(cx);
+    }
+
+    fn synced(&mut self, written: &Written, cx: &mut Context<'_>) {
+        use crate::council::Input;
+        for input in [
+            written.log.map(replica::Input::Persisted),
+            written.snapshot.map(replica::Input::Stored),
+        ]
+        .into_iter()
+        .flatten()
+        {
+            let _ = self.feed(input, cx);
+        }
+        let both = [
+            written.council.map(|it| (it.0, Input::Persisted(it.1))),
+            written.checkpoint.map(|it| (it.0, Input::Stored(it.1))),
+        ];
+        for (generation, input) in both.into_iter().flatten() {
+            if generation == self.host.ring.generation() {
+                self.council.feed(cx.now, input, &mut self.host.with(cx));
+            }
+        }
+    }
+
+    fn hear<'a>(
+        &mut self,
+        from: (NodeId, Run),
+        message: &'a [u8],
+        cx: &mut Context<'_>,
+    ) -> Result<ForMerging<'a>, Malformed> {
+        self.receive(from, message, cx)
+    }
+
+    fn send_for_merging(&self, to: Slot, message: Encoding<'_>, cx: &mut Context<'_>) {
+        self.constitution().send(Members::only(to), Topic::Merging, message, cx);
+    }
+
+    fn feed(
+        &mut self,
+        input: replica::Input<'_, Command>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Refused> {
+        self.step(group::Input::Replica(input), cx)
+    }
+
+    fn remove(&mut self, _: NodeId, _: &mut Context<'_>) -> Result<(), Refused> {
+        Err(Refused::Meaningless)
+    }
+
+    fn take_signed(&mut self, from: Caller, bytes: &[u8], cx: &mut Context<'_>) {
+        self.serve_client(from, bytes, cx);
+    }
+
+    fn settle(&mut self, cx: &mut Context<'_>) {
+        for _ in 0..TURNS {
+            self.advance_phase(cx);
+            if self.has_log() {
+                self.turn_of_group(cx);
+            }
+            if self.phase != Phase::Running || !self.turn_of_council(cx) {
+                break;
+            }
+        }
+        self.answer_applied(cx);
+    }
+
+    fn recall_commit(&mut self, entry: EntryId, cx: &mut Context<'_>) {
+        self.group.recall_commit(entry);
+        let _ = self.step(group::Input::Tick, cx);
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        let own = match &self.phase {
+            Phase::Outside(at) => return Some(*at),
+            Phase::Asking(it) => return Some(it.deadline(self.council.council().pbft().config())),
+            Phase::Beginning(_) | Phase::Left | Phase::Stopped(_) => return None,
+            Phase::Running if self.errands.decree.is_some() => Some(Instant::ORIGIN),
+            Phase::Running => self.council.deadline(),
+            Phase::Leaving(_, at) => Some(*at),
+        };
+        [own, self.group.deadline(), self.wiring.deadline(), self.wiring.gathers_until]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    fn status(&self) -> Status {
+        match (
+            &self.phase,
+            self.replica().raft().stopped().or(self.council.council().pbft().stopped()),
+        ) {
+            (_, Some(why)) => Status::Stopped(Stop::Inconsistent(why)),
+            (Phase::Outside(_) | Phase::Asking(_) | Phase::Beginning(_), _) => Status::Waiting,
+            (Phase::Running | Phase::Leaving(..), _) => Status::Running,
+            (Phase::Left, _) => Status::Left,
+            (Phase::Stopped(why), _) => Status::Stopped(*why),
+        }
+    }
+
+    fn replica(&self) -> &Replica<Encoded<S>> {
+        self.group.replica()
+    }
+
+    fn node_at(&self, slot: Slot) -> Option<NodeId> {
+        self.constitution().node_at(slot).map(|it| it.id)
+    }
+
+    fn room(&self) -> usize {
+        if self.group.is_between_epochs() {
+            0
+        } else {
+            self.group.room_for_requests().unwrap_or(usize::MAX)
+        }
+    }
+
+    fn primary(&self) -> Option<Slot> {
+        let pbft = self.council.council().pbft();
+        (self.phase == Phase::Running && pbft.is_active()).then(|| pbft.primary())
+    }
+}

@@ -1,0 +1,200 @@
+//! What a host gives a member, and what it gets back.
+
+use super::ConfigError;
+#[cfg(doc)]
+use super::{Client, Config, Hybrid, Keys, Member};
+use crate::bounded::List;
+use crate::codec::Malformed;
+use crate::event::{self, Event};
+use crate::id::NodeId;
+use crate::limits::FRAME;
+use core::fmt;
+
+/// Bytes to send or to store. They dereference to `[u8]`.
+pub type Bytes = List<u8, FRAME>;
+
+/// Names one [`Output::Sync`] of one start.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
+pub struct Receipt {
+    pub(super) run: u64,
+    pub(super) number: u64,
+}
+
+/// What a host gives a [`Member`].
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
+#[non_exhaustive]
+pub enum Input<'a> {
+    /// The deadline has passed. Early and late ticks do no harm.
+    Tick,
+    /// The bytes of another member's [`Output::Send`].
+    Frame {
+        /// The node that has sent them.
+        from: NodeId,
+        /// One whole frame.
+        bytes: &'a [u8],
+    },
+    /// The bytes that a [`Client`] has sent.
+    Request {
+        /// Any number by which the host finds the sender again, such as that of a connection.
+        from: u64,
+        /// One whole request.
+        bytes: &'a [u8],
+    },
+    /// Everything that was written before this [`Output::Sync`] is durable.
+    Synced(Receipt),
+    /// Begin a linearizable read, under any number. [`Output::Readable`] or [`Output::Unreadable`] ends it. Refused if no leader is known.
+    Read(u64),
+    /// Ask the group to remove this node, which may be the member's own. [`Member::voters`] shows the result. A [`Hybrid`] member refuses
+    /// this, because only the operator's [`Client`] changes its group.
+    Remove(NodeId),
+}
+
+/// What the host of a [`Member`] must do or know. `Erase`, `Append` and `Sync` keep their order; the rest may be done at any time.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[non_exhaustive]
+#[allow(clippy::large_enum_variant, reason = "without an allocator, bytes must be inline")]
+pub enum Output {
+    /// Send a frame, which the other member takes as [`Input::Frame`].
+    Send {
+        /// The receiver.
+        to: NodeId,
+        /// At most [`Config::with_frame_size`] bytes.
+        bytes: Bytes,
+    },
+    /// Send an answer to a [`Client`].
+    Answer {
+        /// The number from [`Input::Request`].
+        to: u64,
+        /// At most [`Config::with_frame_size`] bytes.
+        bytes: Bytes,
+    },
+    /// Make a file empty.
+    Erase {
+        /// 0 or 1.
+        file: usize,
+    },
+    /// Add bytes at the end of a file.
+    Append {
+        /// 0 or 1.
+        file: usize,
+        /// The bytes.
+        bytes: Bytes,
+    },
+    /// Make both files durable, and then give [`Input::Synced`]. The member may take other inputs meanwhile. It asks for one sync at a time.
+    Sync(Receipt),
+    /// The read with this number may use [`Member::state`] now.
+    Readable(u64),
+    /// The read with this number has failed, because the leader has changed or is silent. Begin it again.
+    Unreadable(u64),
+    /// [`Member::status`] has changed.
+    Status(Status),
+    /// A frame of this node was ignored, because the node has another [`Config`] or other modes. Give all members the same.
+    Foreign(NodeId),
+    /// One of two statements that contradict each other, and so prove that a member lies.
+    Evidence {
+        /// The liar.
+        by: NodeId,
+        /// The bytes of a [`Statement`](crate::pbft::Statement). The liar has signed their hash.
+        statement: Bytes,
+        /// The encoding of its [`Keys::Proof`].
+        proof: Bytes,
+    },
+    /// The group can no longer merge so many values, which removed members had written without a quorum. [`Member::orphans`] has them.
+    Orphaned(usize),
+    /// Something for logs and metrics.
+    Event(Event),
+}
+
+/// Whether a member takes part in its group.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[non_exhaustive]
+pub enum Status {
+    /// It waits for its first two syncs.
+    Starting,
+    /// It waits until other members accept it.
+    Waiting,
+    /// It takes part. The group may still lack a leader or a quorum.
+    Running,
+    /// It was removed, and the group no longer needs it. Drop it. The node can return with empty files and a new id.
+    Left,
+    /// It must not take part, and refuses further steps.
+    Stopped(Stop),
+}
+
+/// Why a member has stopped.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[non_exhaustive]
+pub enum Stop {
+    /// Its files are empty, but the node has taken part before.
+    LostDisk,
+    /// Its files lack something that the node had stored.
+    OlderDisk,
+    /// Its files belong to another group with the same configuration.
+    OtherGroup,
+    /// The operator has added its node with another key.
+    OtherKey,
+    /// A protocol has found its own state inconsistent.
+    Inconsistent(event::Stopped),
+}
+
+const REPLACE: &str =
+    "remove this node from the group, and let it join with empty files and a new id";
+
+impl fmt::Display for Stop {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let what = match self {
+            Self::LostDisk => "this node has taken part with other files",
+            Self::OlderDisk => "the files lack what this node had stored",
+            Self::OtherGroup => "the files belong to another group",
+            Self::OtherKey => "the group lists another key for this node",
+            Self::Inconsistent(_) => "the log contradicts itself or that of the group",
+        };
+        write!(f, "{what}; {REPLACE}")
+    }
+}
+
+impl core::error::Error for Stop {}
+
+/// Why a member cannot start.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[non_exhaustive]
+pub enum RecoverError {
+    /// The configuration is invalid.
+    Config(ConfigError),
+    /// The files are those of this other node.
+    OtherNode(NodeId),
+    /// The files were written with another [`Config`], or with other modes.
+    OtherConfig,
+    /// Bytes that were durable have changed, or the files are no member's.
+    Damaged,
+    /// The files are whole, but this program cannot read a record or a snapshot in them.
+    Unreadable,
+}
+
+impl fmt::Display for RecoverError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Config(error) => error.fmt(f),
+            Self::OtherNode(node) => write!(f, "the files belong to node {node}; give each node its own"),
+            Self::OtherConfig => f.write_str("the files were written with another group id, other founders, limits or modes; start with the former ones"),
+            Self::Damaged => write!(f, "the files are damaged, or no member's; if they are the right ones, {REPLACE}"),
+            Self::Unreadable => f.write_str("this program cannot read the files; start the program that wrote them"),
+        }
+    }
+}
+
+impl core::error::Error for RecoverError {}
+
+impl From<ConfigError> for RecoverError {
+    fn from(error: ConfigError) -> Self {
+        Self::Config(error)
+    }
+}
+
+impl From<Malformed> for RecoverError {
+    fn from(_: Malformed) -> Self {
+        Self::Unreadable
+    }
+}

@@ -1,0 +1,175 @@
+//! Writes the [records](super::records) of a member, and knows which of them are durable.
+//!
+//! 1. A start begins with a sync, because the records that it has read may be only in the page cache.
+//! 2. The member takes part once an image of this start is durable. So it never appends to a write that was cut off.
+//! 3. A file is erased only while the image in the other one is durable.
+
+use super::frames::{Checksum, Encoding, length_of};
+use super::mode::{Context, Own};
+use super::records::{Found, Kind, Seal};
+use super::{Bytes, Output, Receipt};
+use crate::codec::{Codec, NoRoom, Sink};
+use crate::limits::{FRAME, by_backend};
+use crate::{pbft, raft};
+use core::mem::take;
+
+/// A file grows to three times its image and so many bytes more, before the member writes the next image.
+const SLACK: usize = by_backend(1 << 20, 16 << 10);
+
+/// What the machines hear when a sync has ended. Each confirms its earlier ones too.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) struct Written {
+    pub(super) log: Option<raft::Receipt>,
+    pub(super) snapshot: Option<raft::Snapshot>,
+    /// These two have the generation of their council.
+    pub(super) council: Option<(u32, pbft::Receipt)>,
+    pub(super) checkpoint: Option<(u32, pbft::Checkpoint)>,
+    pub(super) change: Option<u64>,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Journal {
+    file: usize,
+    /// The bytes that the host has not got yet; and the checksum and the length of the file with them.
+    buffer: Bytes,
+    sum: Checksum,
+    length: usize,
+    /// The length at the last seal, and that at which the next image is due.
+    sealed_length: usize,
+    longest: usize,
+    slack: usize,
+    /// The numbers of the last seal, and of the last that is known to be durable.
+    sealed: u64,
+    durable: Option<u64>,
+    /// The seal of an image that is not durable yet.
+    image: Option<u64>,
+    /// Whether an image of this start is durable.
+    is_open: bool,
+    syncing: Option<(u64, Written)>,
+    /// For the next sync.
+    pub(super) written: Written,
+}
+
+impl Journal {
+    pub(super) fn new(own: &Own, found: &Found<'_>) -> Self {
+        Self {
+            file: found.file,
+            buffer: Bytes::new(),
+            sum: Checksum::NEW,
+            length: 0,
+            sealed_length: 0,
+            longest: 0,
+            slack: own.config.limits().entries.saturating_mul(256).min(SLACK),
+            sealed: found.last.map_or(0, |it| it.number),
+            durable: None,
+            image: None,
+            is_open: false,
+            syncing: None,
+            written: Written::default(),
+        }
+    }
+
+    pub(super) const fn is_open(&self) -> bool {
+        self.is_open
+    }
+
+    pub(super) const fn is_syncing(&self) -> bool {
+        self.syncing.is_some()
+    }
+
+    /// Whether the present step has written a record.
+    pub(super) const fn has_records(&self) -> bool {
+        self.length > self.sealed_length
+    }
+
+    /// Whether the record is durable for which [`Context::record`] has returned this number.
+    pub(super) fn is_durable(&self, number: u64) -> bool {
+        self.durable >= Some(number)
+    }
+}
+
+/// Appends to the present file.
+impl Sink for Context<'_> {
+    fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
+        for part in bytes.chunks(FRAME) {
+            if self.journal.buffer.extend(part).is_err() {
+                self.flush();
+                self.journal.buffer.put(part)?;
+            }
+        }
+        self.journal.length = self.journal.length.saturating_add(bytes.len());
+        self.journal.sum.put(bytes)
+    }
+}
+
+impl Context<'_> {
+    /// Writes a record, and returns the number of the seal that will cover it.
+    pub(super) fn record(&mut self, kind: Kind, content: Encoding<'_>) -> u64 {
+        // The limits keep every record below 4 GiB, and this sink takes any number of bytes.
+        let length = u32::try_from(length_of(content)).unwrap_or(u32::MAX);
+        let _ = (kind as u8, length).encode(self).and(content(self));
+        self.journal.sealed.saturating_add(1)
+    }
+
+    fn flush(&mut self) {
+        let (file, bytes) = (self.journal.file, take(&mut self.journal.buffer));
+        self.output(Output::Append { file, bytes });
+    }
+
+    fn seal(&mut self) {
+        let Journal { sealed, durable, sum, .. } = *self.journal;
+        let seal = Seal {
+            salt: self.own.run.incarnation.number(),
+            number: sealed.saturating_add(1),
+            durable: durable.unwrap_or(0),
+            checksum: sum.0,
+        };
+        self.journal.sealed = self.record(Kind::Seal, encoding!(seal.words()));
+        self.journal.sealed_length = self.journal.length;
+        self.flush();
+    }
+
+    /// Takes the end of a sync, and returns what it has made durable.
+    pub(super) fn confirm(&mut self, receipt: Receipt) -> Option<Written> {
+        let (number, written) = self
+            .journal
+            .syncing
+            .take_if(|it| (self.own.run.number, it.0) == (receipt.run, receipt.number))?;
+        self.journal.durable = Some(number);
+        if self.journal.image.take_if(|it| *it <= number).is_some() {
+            self.journal.is_open = true;
+            // From now on, the loss of the new file must not look like a return to the old one.
+            self.seal();
+            self.output(Output::Erase { file: self.journal.file ^ 1 });
+        }
+        Some(written)
+    }
+
+    /// Ends a step: seals its records, lets `image` write everything anew if that is due, and begins a sync.
+    pub(super) fn finish(&mut self, image: impl FnOnce(&mut Self)) {
+        if self.journal.has_records() {
+            self.seal();
+        }
+        let it = &mut *self.journal;
+        if it.durable.is_some() && it.image.is_none() && it.length >= it.longest {
+            (it.file, it.length, it.sum) = (it.file ^ 1, 0, Checksum::NEW);
+            if !it.is_open {
+                self.output(Output::Erase { file: self.journal.file });
+            }
+            let head = self.own.head();
+            self.journal.image = Some(self.record(Kind::Head, encoding!(head)));
+            image(self);
+            self.seal();
+            self.journal.longest =
+                self.journal.length.saturating_mul(3).saturating_add(self.journal.slack);
+        }
+        let it = &mut *self.journal;
+        if it.syncing.is_none() && !it.is_durable(it.sealed) {
+            it.syncing = Some((it.sealed, take(&mut it.written)));
+            self.output(Output::Sync(Receipt {
+                run: self.own.run.number,
+                number: self.journal.sealed,
+            }));
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! The records and the messages of a replica.
+
+use super::encoded::{Command, Encoded};
+use super::mode::{Context, Own};
+use super::records::{Kind, Records};
+use super::{ConfigError, RecoverError, State};
+use crate::bounded::List;
+use crate::codec::{Codec, Malformed, NoRoom, Sink};
+use crate::hlc;
+use crate::id::{Index, Members, Slot};
+use crate::limits::MOST;
+use crate::membership::roster;
+use crate::raft::{self, Message, Snapshot, Write};
+use crate::replica::{self, Entry, Header, Output, Replica};
+
+pub(super) type Entries = List<Entry<Command>, { MOST.batch }>;
+type Stored<'a> = (Snapshot, &'a [u8]);
+
+/// The configuration of the replica in a slot, which the entry `since` has assigned.
+pub(super) fn config(own: &Own, (me, since): (Slot, Index), voters: Members) -> replica::Config {
+    let (election_timeout, limits) = (own.config.timeout, own.config.limits());
+    let lan = raft::Config::lan(me, voters, own.run.starts);
+    let raft = raft::Config {
+        since,
+        seed: own.run.number ^ lan.seed,
+        election_timeout,
+        heartbeat: election_timeout.divided(5),
+        limits,
+        ..lan
+    };
+    replica::Config { raft, clock: hlc::Config::default(), roster: roster::Config::default() }
+}
+
+/// The snapshots in the records, in the order of their writing.
+pub(super) fn snapshots(records: Records<'_>) -> impl Iterator<Item = Stored<'_>> {
+    records
+        .of(Kind::Snapshot)
+        .filter_map(|mut bytes| Some((Snapshot::decode(&mut bytes).ok()?, bytes)))
+}
+
+/// The snapshot at which the log begins.
+pub(super) fn base(records: Records<'_>) -> Option<Stored<'_>> {
+    let mut first = records.after(Kind::LogImage).of(Kind::LogWrite).next()?;
+    let Ok(Write::Rebase { base, .. }) = Write::decode(&mut first) else { return None };
+    snapshots(records).find(|it| it.0 == base.snapshot)
+}
+
+pub(super) fn recover<S: State>(
+    config: replica::Config,
+    state: Encoded<S>,
+    snapshot: Option<Stored<'_>>,
+    records: Records<'_>,
+) -> Result<Replica<Encoded<S>>, RecoverError> {
+    let explain = |error| match error {
+        replica::RecoverError::Config(it) => ConfigError::Raft(it).into(),
+        _ => RecoverError::Unreadable,
+    };
+    let mut replica = Replica::recover(config, state, snapshot).map_err(explain)?;
+    for mut bytes in records.after(Kind::LogImage).of(Kind::LogWrite) {
+        replica.replay(&Write::decode(&mut bytes)?, &decode_entries(bytes)?).map_err(explain)?;
+    }
+    Ok(replica)
+}
+
+/// Writes the snapshots and the log.
+pub(super) fn image<S: State>(replica: &Replica<Encoded<S>>, cx: &mut Context<'_>) {
+    replica.stored_bytes().into_iter().chain(replica.pending_bytes()).for_each(|it| store(it, cx));
+    replica.image().for_each(|it| persist(replica, it, cx));
+}
+
+/// Performs an output of the replica, unless it is a message to send.
+pub(super) fn perform<S: State>(
+    replica: &Replica<Encoded<S>>,
+    output: Output,
+    cx: &mut Context<'_>,
+) {
+    match output {
+        Output::Persist { receipt, write: Write::Rebase { .. } } => {
+            cx.journal.written.log = Some(receipt);
+            cx.record(Kind::LogImage, encoding!(()));
+            replica.image().for_each(|it| persist(replica, it, cx));
+        }
+        Output::Persist { receipt, write } => {
+            cx.journal.written.log = Some(receipt);
+            persist(replica, write, cx);
+        }
+        Output::Store { snapshot } => {
+            cx.journal.written.snapshot = Some(snapshot);
+            store((snapshot, replica.bytes_of(&snapshot)), cx);
+        }
+        other => cx.follow(replica, other),
+    }
+}
+
+fn store((snapshot, bytes): Stored<'_>, cx: &mut Context<'_>) {
+    cx.record(Kind::Snapshot, encoding!(snapshot; |sink| sink.put(bytes)));
+}
+
+/// A record has at most one batch of entries.
+fn persist<S: State>(replica: &Replica<Encoded<S>>, mut write: Write, cx: &mut Context<'_>) {
+    let mut record = |it: Write| {
+        let entries =
+            || it.entries().into_iter().flat_map(|(first, last)| replica.entries(first, last));
+        cx.record(
+            Kind::LogWrite,
+            encoding!(it; |sink| entries().try_for_each(|it| it.encode(sink))),
+        );
+    };
+    while let Write::Append { term, first, last } = write
+        && last.above(first) >= MOST.batch as u64
+    {
+        let next = first.plus(MOST.batch as u64);
+        record(Write::Append { term, first, last: next.previous() });
+        write = Write::Append { term, first: next, last };
+    }
+    record(write);
+}
+
+pub(super) fn decode_entries(mut bytes: &[u8]) -> Result<Entries, Malformed> {
+    let mut entries = Entries::new();
+    while !bytes.is_empty() {
+        entries.push(Entry::decode(&mut bytes)?).map_err(|_| Malformed)?;
+    }
+    Ok(entries)
+}
+
+/// Writes what travels with a header.
+pub(super) fn encode_body<S: State>(
+    replica: &Replica<Encoded<S>>,
+    header: &Header,
+    sink: &mut dyn Sink,
+) -> Result<(), NoRoom> {
+    replica.entries_of(header).try_for_each(|it| it.encode(sink))?;
+    sink.put(replica.chunk_of(header))
+}
+
+/// The entries and the chunk in that.
+pub(super) fn decode_body<'a>(
+    header: &Header,
+    bytes: &'a [u8],
+) -> Result<(Entries, &'a [u8]), Malformed> {
+    match header.message {
+        Message::Chunk { .. } => Ok((Entries::new(), bytes)),
+        _ => Ok((decode_entries(bytes)?, &[])),
+    }
+}

@@ -1,0 +1,381 @@
+//! A member that goes on without a quorum: [`Degraded`] with its records, its clients and its merges.
+
+use super::encoded::{Command, Encoded, LongBytes};
+use super::frames::{Encoding, bytes_of};
+use super::journal::Written;
+use super::mode::{Context, Drive, ForMerging, MERGES, Own, Run};
+use super::records::{Kind, Records};
+use super::requests::{Caller, Reply};
+use super::{ConfigError, Member, Mode, Output, RecoverError, Status};
+use crate::bounded::{List, Map};
+use crate::codec::{Codec, Malformed, decode_all, digest};
+use crate::crdt::{Actor, Document};
+use crate::event::Event;
+use crate::group::degraded::{self, Happened, Present};
+use crate::group::{Degraded, Mergeable};
+use crate::id::{ClientId, EntryId, NodeId, Slot};
+use crate::limits::{DOCUMENT, MOST, inline};
+use crate::machine::{Machine, Outbox, Refused};
+use crate::replica::{self, Replica, Request};
+use crate::time::{Instant, Now};
+
+type DocumentOf<S> = Document<<S as Mergeable>::Place, <S as Mergeable>::Data>;
+type OutputOf<S> = degraded::Output<<S as Mergeable>::Place, <S as Mergeable>::Data>;
+
+/// Adds the degraded mode to [`Raft`](super::Raft) or [`Hybrid`](super::Hybrid), for a state that is [`Mergeable`].
+///
+/// A member without a quorum applies a [`Request::Anyway`](super::client::Request::Anyway) to a copy of the state, stores the change, and
+/// answers. The group merges such changes when it has a quorum again. They are safe against crashes, and not against liars.
+///
+/// ```
+/// # use quorate::{data::Data, member::{Member, Merging, Raft}};
+/// fn freshest(member: &Member<Merging<Raft<Data>>>) -> &Data {
+///     member.unmerged().unwrap_or(member.state())
+/// }
+/// ```
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Merging<M: Mode<State: Mergeable>> {
+    inner: M,
+    /// `None` while the log is empty. The group has not accepted these files then, and the node's former ones may have used its actor.
+    degraded: Option<Degraded<M::State>>,
+    /// The last entry that was applied, as the records have it. A member that finds no quorum after a start returns to it.
+    applied: EntryId,
+    /// From when on it does so.
+    recalls_at: Option<Instant>,
+    /// The client of each change that waits for the disk.
+    callers: Map<ClientId, Caller, { MOST.sessions }>,
+    kept: Kept,
+    /// The number of the last piece of a merge.
+    sequence: u64,
+}
+
+/// What the outputs of [`Degraded`] leave behind.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+struct Kept {
+    merged_at: EntryId,
+    orphans: List<u8, { inline(2 * DOCUMENT) }>,
+    answered: List<ClientId, { MOST.sessions }>,
+    /// The merge to submit with its digest, and how many of its bytes are submitted once its session is.
+    merge: Option<(LongBytes, u64, Option<usize>)>,
+}
+
+impl<M: Mode<State: Mergeable>> Mode for Merging<M> {
+    type State = M::State;
+    type Keys = M::Keys;
+}
+
+impl<M: Mode<State: Mergeable>> Member<Merging<M>> {
+    /// Whether this member has no quorum, and takes changes without one.
+    pub fn is_degraded(&self) -> bool {
+        self.mode.is_degraded()
+    }
+
+    /// The state with the changes that the log lacks, while this member knows any.
+    pub fn unmerged(&self) -> Option<&M::State> {
+        self.mode.degraded.as_ref()?.state()
+    }
+
+    /// The document of the last [`Output::Orphaned`]. The member's files keep it until the next one.
+    pub fn orphans(&self) -> Option<DocumentOf<M::State>> {
+        decode_all(&self.mode.kept.orphans).ok()
+    }
+}
+
+fn config(own: &Own) -> degraded::Config {
+    let usual = degraded::Config::new();
+    let mut config = own.config.degraded.unwrap_or(degraded::Config {
+        after: usual.after.max(own.config.timeout.times(4)),
+        ..usual
+    });
+    config.exchange.bytes =
+        config.exchange.bytes.min(own.config.longest_command().saturating_mul(4));
+    config
+}
+
+impl<M: Mode<State: Mergeable>> Merging<M> {
+    fn new_degraded(&self, own: &Own) -> Degraded<M::State> {
+        let raft = self.replica().raft().config();
+        Degraded::new(config(own), Actor::new(raft.me, raft.since))
+            .restarted(self.kept.merged_at.index)
+    }
+
+    fn step(
+        &mut self,
+        happened: Happened<'_, M::State>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Refused> {
+        let (Self { inner, degraded: Some(degraded), kept, callers, .. }, now) = (self, cx.now)
+        else {
+            return Err(Refused::NeedsQuorum);
+        };
+        let present = Present::of(inner.replica()).with_state(&inner.replica().state().inner);
+        degraded.step(
+            now,
+            degraded::Input { present, happened },
+            &mut Performer { inner, kept, cx },
+        )?;
+        while let Some(client) = kept.answered.pop() {
+            if let Some(to) = callers.remove(&client) {
+                cx.respond(to, degraded.answer(client).cloned());
+            }
+        }
+        Ok(())
+    }
+
+    /// Submits the pieces of a merge, as far as there is room. [`Degraded`] repeats a merge that does not arrive.
+    fn submit_merge(&mut self, cx: &mut Context<'_>) {
+        // Sessions with higher numbers belong to critical commands.
+        let client = ClientId::new(cx.own.run.number >> 2);
+        while self.inner.room() > 0
+            && let Some((whole, of, done)) = &mut self.kept.merge
+        {
+            let end = done.map_or(0, |it| {
+                it.saturating_add(cx.own.config.longest_command()).min(whole.len())
+            });
+            let is_last = done.is_some() && end == whole.len();
+            let piece = |at: usize| {
+                Some(Command::Piece {
+                    of: *of,
+                    offset: at.try_into().ok()?,
+                    is_last,
+                    bytes: List::copy_of(whole.get(at..end)?)?,
+                })
+            };
+            self.sequence = self.sequence.saturating_add(1);
+            let request = done.and_then(piece).map_or(Request::Open { client }, |command| {
+                Request::Command { client, sequence: self.sequence, command }
+            });
+            match self.inner.feed(replica::Input::Submit { requests: &[request] }, cx) {
+                Ok(()) if !is_last => *done = Some(end),
+                Err(Refused::Full(_)) => return,
+                _ => self.kept.merge = None,
+            }
+        }
+    }
+}
+
+impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
+    const NUMBER: u8 = M::NUMBER | MERGES;
+
+    fn recover(
+        now: Now,
+        own: &Own,
+        first: (Encoded<M::State>, Option<M::Keys>),
+        records: Records<'_>,
+    ) -> Result<Self, RecoverError> {
+        if M::NUMBER & MERGES != 0 {
+            return Err(ConfigError::Unused.into());
+        }
+        let merged_at = records.last(Kind::Merged)?.unwrap_or(EntryId::ZERO);
+        let mut it = Self {
+            inner: M::recover(now, own, first, records)?,
+            degraded: None,
+            applied: records.last(Kind::Applied)?.unwrap_or(EntryId::ZERO).max(merged_at),
+            recalls_at: Some(now.mono.after(config(own).after)),
+            callers: Map::new(),
+            kept: Kept {
+                merged_at,
+                orphans: records.last(Kind::Orphans)?.unwrap_or_default(),
+                ..Kept::default()
+            },
+            sequence: 0,
+        };
+        if let Some(mut document) =
+            records.after(Kind::Merged).last::<DocumentOf<M::State>>(Kind::Document)?
+        {
+            for change in records.after(Kind::Document).of(Kind::Change) {
+                document.join(&decode_all(change)?).map_err(|_| Malformed)?;
+            }
+            it.degraded =
+                Some(it.new_degraded(own).restored(&it.replica().state().inner, document));
+        }
+        Ok(it)
+    }
+
+    fn image(&mut self, cx: &mut Context<'_>) {
+        self.inner.image(cx);
+        cx.record(Kind::Applied, encoding!(self.applied));
+        cx.record(Kind::Merged, encoding!(self.kept.merged_at));
+        cx.record(Kind::Orphans, encoding!(self.kept.orphans));
+        if let Some(document) = self.degraded.as_ref().and_then(Degraded::document) {
+            cx.record(Kind::Document, encoding!(document));
+        }
+    }
+
+    fn synced(&mut self, written: &Written, cx: &mut Context<'_>) {
+        self.inner.synced(written, cx);
+        if let Some(number) = written.change {
+            let _ = self.step(Happened::Stored(number), cx);
+        }
+    }
+
+    fn hear<'a>(
+        &mut self,
+        from: (NodeId, Run),
+        message: &'a [u8],
+        cx: &mut Context<'_>,
+    ) -> Result<ForMerging<'a>, Malformed> {
+        if let Some((from, bytes)) = self.inner.hear(from, message, cx)? {
+            let _ = self.step(Happened::Message { from, message: &decode_all(bytes)? }, cx);
+        }
+        Ok(None)
+    }
+
+    fn take_unmerged(
+        &mut self,
+        from: Caller,
+        bytes: &[u8],
+        is_repeated: bool,
+        cx: &mut Context<'_>,
+    ) {
+        let (client, sequence) = (ClientId::new(from.attempt.client >> 2), from.attempt.number);
+        let Some(command) = &Encoded::<M::State>::decode(bytes) else {
+            return cx.reply(from, Reply::Rejected);
+        };
+        let is_known = self.degraded.as_ref().is_some_and(|it| it.has_answered(client, sequence));
+        let may = is_known || (!is_repeated && self.is_degraded());
+        let earlier = may.then(|| self.callers.insert(client, from).ok()).flatten();
+        if earlier.is_some() && self.step(Happened::Write { client, sequence, command }, cx).is_ok()
+        {
+            return;
+        }
+        self.callers.remove(&client);
+        cx.reply(
+            from,
+            match self.replica().raft().leader() {
+                _ if is_repeated => Reply::Unknown,
+                Some(leader) => Reply::NotLeader(self.node_at(leader)),
+                None => Reply::Busy,
+            },
+        );
+    }
+
+    fn settle(&mut self, cx: &mut Context<'_>) {
+        self.inner.settle(cx);
+        if self.degraded.is_none() && self.replica().raft().log().last() != EntryId::ZERO {
+            self.degraded = Some(self.new_degraded(cx.own));
+        }
+        self.recalls_at.take_if(|at| *at <= cx.now.mono);
+        if self.recalls_at.is_none()
+            && self.replica().raft().leader().is_none()
+            && self.replica().applied().entry < self.applied
+        {
+            self.inner.recall_commit(self.applied, cx);
+        }
+        let _ = self.step(Happened::Nothing, cx);
+        self.submit_merge(cx);
+        let applied = self.replica().applied().entry;
+        if applied > self.applied && cx.journal.has_records() {
+            self.applied = applied;
+            cx.record(Kind::Applied, encoding!(applied));
+        }
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        [self.inner.deadline(), self.recalls_at, self.degraded.as_ref().and_then(Machine::deadline)]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    /// The group would never merge the changes of a member that it has removed.
+    fn is_degraded(&self) -> bool {
+        let raft = self.replica().raft();
+        self.degraded.as_ref().is_some_and(Degraded::is_degraded)
+            && self.status() == Status::Running
+            && raft.configuration().members().contains(raft.config().me)
+    }
+
+    fn send_for_merging(&self, to: Slot, message: Encoding<'_>, cx: &mut Context<'_>) {
+        self.inner.send_for_merging(to, message, cx);
+    }
+    fn feed(
+        &mut self,
+        input: replica::Input<'_, Command>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Refused> {
+        self.inner.feed(input, cx)
+    }
+    fn remove(&mut self, node: NodeId, cx: &mut Context<'_>) -> Result<(), Refused> {
+        self.inner.remove(node, cx)
+    }
+    fn take_signed(&mut self, from: Caller, bytes: &[u8], cx: &mut Context<'_>) {
+        self.inner.take_signed(from, bytes, cx);
+    }
+    fn recall_commit(&mut self, entry: EntryId, cx: &mut Context<'_>) {
+        self.inner.recall_commit(entry, cx);
+    }
+    fn status(&self) -> Status {
+        self.inner.status()
+    }
+    fn replica(&self) -> &Replica<Encoded<M::State>> {
+        self.inner.replica()
+    }
+    fn node_at(&self, slot: Slot) -> Option<NodeId> {
+        self.inner.node_at(slot)
+    }
+    fn room(&self) -> usize {
+        self.inner.room()
+    }
+    fn primary(&self) -> Option<Slot> {
+        self.inner.primary()
+    }
+}
+
+/// Performs each output of [`Degraded`] at once. A list of them would need room for a document in each place.
+struct Performer<'a, 'b, M> {
+    inner: &'a M,
+    kept: &'a mut Kept,
+    cx: &'a mut Context<'b>,
+}
+
+impl<M: Mode<State: Mergeable>> Outbox<OutputOf<M::State>> for Performer<'_, '_, M> {
+    fn is_empty(&self) -> bool {
+        true
+    }
+
+    fn room(&self) -> usize {
+        usize::MAX
+    }
+
+    fn push(&mut self, output: OutputOf<M::State>) {
+        let Self { inner, kept, cx } = self;
+        match output {
+            degraded::Output::StoreAll { number, document } => {
+                cx.journal.written.change = Some(number);
+                cx.record(Kind::Document, encoding!(document));
+            }
+            degraded::Output::Store { number, delta } => {
+                cx.journal.written.change = Some(number);
+                cx.record(Kind::Change, encoding!(delta));
+            }
+            degraded::Output::Forget => {
+                kept.merged_at = inner.replica().applied().entry;
+                cx.record(Kind::Merged, encoding!(kept.merged_at));
+            }
+            degraded::Output::Keep { values, document } => {
+                kept.orphans = bytes_of(usize::MAX, encoding!(document)).unwrap_or_default();
+                cx.record(Kind::Orphans, encoding!(kept.orphans));
+                cx.output(Output::Orphaned(values));
+            }
+            degraded::Output::Answer { client, .. } => _ = kept.answered.push(client),
+            degraded::Output::Send { to, message } => {
+                inner.send_for_merging(to, encoding!(message), cx);
+            }
+            degraded::Output::Merge(part) => {
+                let (command, mut whole) = (M::State::merge(part), LongBytes::new());
+                let of = command.encode(&mut whole).ok().map(|()| digest(&whole));
+                // A long merge that is repeated goes on where it is.
+                kept.merge = kept
+                    .merge
+                    .take()
+                    .filter(|it| Some(it.1) == of)
+                    .or(of.map(|of| (whole, of, None)));
+            }
+        }
+    }
+
+    fn event(&mut self, event: Event) {
+        self.cx.event(event);
+    }
+}

@@ -1,0 +1,201 @@
+//! A whole member of a group as one machine, with bytes in and bytes out. It keeps every safety rule itself.
+//!
+//! | type | the group |
+//! |---|---|
+//! | `Member<Raft<S>>` | orders commands with [Raft], and tolerates crashes |
+//! | `Member<Hybrid<S, K>>` | also orders critical commands with PBFT, and [tolerates liars](Hybrid) there |
+//! | `Member<Merging<Raft<S>>>`, `Member<Merging<Hybrid<S, K>>>` | also takes changes without a quorum, and [merges](Merging) them later |
+//!
+//! `S` is your [`State`], and `K` has your [`Keys`]. A [`Client`] sends the commands.
+//!
+//! # What a host does
+//!
+//! | duty | what is lost otherwise |
+//! |---|---|
+//! | Keep two files. Perform [`Output::Erase`] and [`Output::Append`] in their order, and give both files to [`Member::recover`]. | The member stops, or loses answered commands. |
+//! | Confirm an [`Output::Sync`] only after an fsync of both files. If a write or an fsync fails, drop the member. | Answered commands, after a power failure. |
+//! | Run one member at a time on these files. | Both runs vote, and overwrite each other's records. |
+//! | Say truly which node has sent a frame or an answer, and drop damaged ones. Where anybody may lie, that needs authenticated channels, such as TLS. | Everything: one liar could speak for all members. |
+//! | Give [`Input::Tick`] when the [deadline](Machine::deadline) has passed. Give a monotonic clock, and the wall clock if there is one. | Progress. Without any wall clock, timestamps are no time of day. |
+//! | Give each start of a member or a client a new random number. | A late frame or an erased disk goes unnoticed. |
+//!
+//! Frames, requests and answers may be lost, doubled, reordered and late. The host decides which nodes and clients it lets in.
+//!
+//! ```
+//! use quorate::id::{GroupId, NodeId};
+//! use quorate::lease::{Command, Name, Response, Table};
+//! use quorate::member::client::{self, Outcome, Request};
+//! use quorate::member::{Client, Config, Input, Member, Node, Output, Raft, Start};
+//! use quorate::{Machine, time::{Now, Span}};
+//!
+//! let (me, mut now) = (NodeId::new(1), Now::mono(0));
+//! let config = Config::new(GroupId::new(7), [Node::new(me)]); // A group of one.
+//! let (state, random) = (Table::new(Default::default(), Default::default()), [0x5eed, 0xc11e]);
+//! let mut files = [Vec::new(), Vec::new()];
+//! let start = Start::new(&config, me, state, random[0]);
+//! let mut member = Member::<Raft<_>>::recover(now, start, [&files[0], &files[1]])?;
+//! let mut client = Client::<Table>::new(&config, random[1])?;
+//!
+//! let (scope, holder) = (Name::new("door")?, Name::new("ann")?);
+//! let request = Request::Normal(Command::Acquire { scope, holder, duration: Span::secs(10) });
+//! let (mut sent, mut sync) = (client.step_vec(now, client::Input::Ask(&request))?, None);
+//! let outcome = loop {
+//!     now.mono = now.mono.after(Span::millis(1)); // Your program keeps the time.
+//!     sent.extend(client.step_vec(now, client::Input::Tick)?);
+//!     let outputs = match sent.pop() {
+//!         Some(client::Output::Done(outcome)) => break outcome,
+//!         Some(client::Output::Send { bytes, .. }) => member.step_vec(now, Input::Request { from: 0, bytes: &bytes })?,
+//!         _ => member.step_vec(now, sync.take().map_or(Input::Tick, Input::Synced))?,
+//!     };
+//!     for output in outputs {
+//!         match output {
+//!             Output::Erase { file } => files[file].clear(),
+//!             Output::Append { file, bytes } => files[file].extend_from_slice(&bytes),
+//!             Output::Sync(receipt) => sync = Some(receipt), // After an fsync of both files.
+//!             Output::Answer { bytes, .. } => sent.extend(client.step_vec(now, client::Input::Answer { from: me, bytes: &bytes })?),
+//!             _ => {} // With more members, `Output::Send` has their frames.
+//!         }
+//!     }
+//! };
+//! assert!(matches!(outcome, Outcome::Done(Response::Granted { .. })));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! `examples/udp.rs` is a host with sockets and files. `examples/tour` has all three modes.
+
+/// Writes these values one after the other, and then what follows the semicolon.
+macro_rules! encoding {
+    ($($value:expr),* $(; |$sink:ident| $rest:expr)?) => {
+        &|sink: &mut dyn crate::codec::Sink| -> Result<(), crate::codec::NoRoom> {
+            use crate::codec::Codec as _;
+            $($value.encode(sink)?;)*
+            $(let $sink = sink; $rest?;)?
+            Ok(())
+        }
+    };
+}
+
+pub mod client;
+mod config;
+mod encoded;
+mod frames;
+mod hybrid;
+mod interface;
+mod journal;
+mod keys;
+mod log;
+mod merging;
+mod mode;
+mod raft;
+mod records;
+mod requests;
+#[cfg(feature = "alloc")]
+pub(crate) mod sandbox;
+mod step;
+mod tickets;
+mod waiting;
+
+pub use client::Client;
+pub use config::{Config, ConfigError, Node, Start};
+pub use encoded::State;
+pub use hybrid::Hybrid;
+pub use interface::{Bytes, Input, Output, Receipt, RecoverError, Status, Stop};
+pub use keys::{Keys, NoKeys, PublicKey};
+pub use merging::Merging;
+pub use mode::Mode;
+pub use raft::Raft;
+
+#[cfg(doc)]
+use crate::Machine;
+use crate::id::NodeId;
+use crate::state_machine::Position;
+use crate::time::{Instant, Now};
+use frames::Fragments;
+use journal::Journal;
+use mode::Own;
+use tickets::Tickets;
+use waiting::Waiting;
+
+/// A member of a group. The [module's page](self) has a whole loop.
+///
+/// A step may store a whole state, so its outbox must have unlimited [room](crate::Outbox::room): a `Vec`, or your own type that performs
+/// each output at once and reports `usize::MAX`.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Member<M> {
+    mode: M,
+    own: Own,
+    now: Instant,
+    journal: Journal,
+    fragments: Fragments,
+    tickets: Tickets,
+    waiting: Waiting,
+    /// What the host was told last.
+    status: Status,
+}
+
+impl<M: Mode> Member<M> {
+    /// Starts a member from the whole content of its two files. Both are empty at the first start.
+    ///
+    /// # Errors
+    /// [`RecoverError`]. The files are unchanged.
+    pub fn recover(
+        now: Now,
+        start: Start<M::State, M::Keys>,
+        files: [&[u8]; 2],
+    ) -> Result<Self, RecoverError> {
+        start.config.check()?;
+        let found = records::read(files)?;
+        let own = Own::new(start.config, (start.node, M::NUMBER), start.random, found.records)?;
+        Ok(Self {
+            mode: M::recover(
+                now,
+                &own,
+                (encoded::Encoded::new(start.state), start.keys),
+                found.records,
+            )?,
+            journal: Journal::new(&own, &found),
+            tickets: Tickets::new(own.run.number),
+            own,
+            now: now.mono,
+            fragments: Fragments::default(),
+            waiting: Waiting::default(),
+            status: Status::Starting,
+        })
+    }
+
+    /// Whether the member takes part.
+    pub const fn status(&self) -> Status {
+        self.status
+    }
+
+    /// The state with the commands that this member has applied. It may be old, except after [`Output::Readable`].
+    pub fn state(&self) -> &M::State {
+        &self.mode.replica().state().inner
+    }
+
+    /// The last entry that this member has applied.
+    pub fn applied(&self) -> Position {
+        self.mode.replica().applied()
+    }
+
+    /// The leader of Raft, if this member knows one.
+    pub fn leader(&self) -> Option<NodeId> {
+        self.mode.node_at(self.mode.replica().raft().leader()?)
+    }
+
+    /// The primary of PBFT, if the group has one and this member takes part in its view.
+    pub fn primary(&self) -> Option<NodeId> {
+        self.mode.node_at(self.mode.primary()?)
+    }
+
+    /// The members that vote, as far as this one knows.
+    pub fn voters(&self) -> impl Iterator<Item = NodeId> {
+        self.mode
+            .replica()
+            .raft()
+            .configuration()
+            .electorate()
+            .iter()
+            .filter_map(|it| self.mode.node_at(it))
+    }
+}

@@ -1,0 +1,173 @@
+//! What differs between the kinds of members, and what each kind may use in a step.
+
+use super::encoded::{Command, Encoded};
+use super::frames::Encoding;
+use super::journal::{Journal, Written};
+use super::records::{Kind, Records};
+use super::requests::{Caller, Reply};
+use super::waiting::Waiting;
+use super::{Config, ConfigError, Keys, Output, RecoverError, State, Status};
+use crate::codec::Malformed;
+use crate::event::Event;
+use crate::id::{EntryId, Incarnation, NodeId, Slot};
+use crate::machine::Refused;
+use crate::replica::{self, Replica};
+use crate::rng::Rng;
+use crate::time::{Instant, Now};
+
+/// The protocols of a member: [`Raft`](super::Raft), [`Hybrid`](super::Hybrid), or one of them in [`Merging`](super::Merging). A program
+/// links only those that it names. No other type can have this trait.
+#[expect(private_bounds, reason = "this seals the trait")]
+pub trait Mode: Drive<<Self as Mode>::State, <Self as Mode>::Keys> {
+    /// The replicated state.
+    type State: State;
+    /// The member's keys.
+    type Keys: Keys;
+}
+
+/// The format of the files.
+const FORMAT: u8 = 1;
+/// The bit of [`Drive::NUMBER`] that says that members merge.
+pub(super) const MERGES: u8 = 0x80;
+
+/// A message about changes without a quorum, with its sender.
+pub(super) type ForMerging<'a> = Option<(Slot, &'a [u8])>;
+
+/// How a member drives its protocols. No method with a context but [`image`](Self::image) is called before the journal is open.
+pub(super) trait Drive<S: State, K>: Sized {
+    /// Names the modes in frames and files.
+    const NUMBER: u8;
+
+    fn recover(
+        now: Now,
+        own: &Own,
+        first: (Encoded<S>, Option<K>),
+        records: Records<'_>,
+    ) -> Result<Self, RecoverError>;
+    /// Writes the records from which [`recover`](Self::recover) makes the present state.
+    fn image(&mut self, cx: &mut Context<'_>);
+    fn synced(&mut self, written: &Written, cx: &mut Context<'_>);
+
+    /// Handles a message of another node.
+    fn hear<'a>(
+        &mut self,
+        from: (NodeId, Run),
+        message: &'a [u8],
+        cx: &mut Context<'_>,
+    ) -> Result<ForMerging<'a>, Malformed>;
+    /// Sends what the other member's `hear` returns.
+    fn send_for_merging(&self, to: Slot, message: Encoding<'_>, cx: &mut Context<'_>);
+    /// Gives the replica requests or a read.
+    fn feed(
+        &mut self,
+        input: replica::Input<'_, Command>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Refused>;
+    fn remove(&mut self, node: NodeId, cx: &mut Context<'_>) -> Result<(), Refused>;
+    /// Handles a client's signed request.
+    fn take_signed(&mut self, from: Caller, _: &[u8], cx: &mut Context<'_>) {
+        cx.reply(from, Reply::Rejected);
+    }
+    /// Handles a client's change without a quorum.
+    fn take_unmerged(&mut self, from: Caller, _: &[u8], _is_repeated: bool, cx: &mut Context<'_>) {
+        cx.reply(from, Reply::Rejected);
+    }
+    /// Ends each step: does what is due or has become possible.
+    fn settle(&mut self, cx: &mut Context<'_>);
+    /// As [`Replica::recall_commit`].
+    fn recall_commit(&mut self, entry: EntryId, cx: &mut Context<'_>);
+
+    fn deadline(&self) -> Option<Instant>;
+    fn status(&self) -> Status;
+    fn replica(&self) -> &Replica<Encoded<S>>;
+    fn node_at(&self, slot: Slot) -> Option<NodeId>;
+    /// How many requests to submit now. The others wait.
+    fn room(&self) -> usize {
+        usize::MAX
+    }
+    fn primary(&self) -> Option<Slot> {
+        None
+    }
+    fn is_degraded(&self) -> bool {
+        false
+    }
+}
+
+/// One start of a node.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Run {
+    /// A random number of the node's files.
+    pub(super) incarnation: Incarnation,
+    /// How often the node has started with them, this time included.
+    pub(super) starts: u64,
+    /// A random number of this start.
+    pub(super) number: u64,
+}
+
+crate::impl_codec!(struct Run { incarnation, starts, number });
+
+/// What does not change while a member runs.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Own {
+    pub(super) config: Config,
+    /// The fingerprint of the configuration, and the number of the modes.
+    pub(super) group: (u64, u8),
+    pub(super) node: NodeId,
+    pub(super) run: Run,
+}
+
+type Head = (u8, (u64, u8), NodeId, Run);
+
+impl Own {
+    pub(super) fn new(
+        config: Config,
+        (node, modes): (NodeId, u8),
+        random: u64,
+        records: Records<'_>,
+    ) -> Result<Self, RecoverError> {
+        if config.degraded.is_some() && modes & MERGES == 0 {
+            return Err(ConfigError::Unused.into());
+        }
+        let (group, mut rng) = ((config.fingerprint(), modes), Rng::new(random));
+        let (incarnation, starts) = match records.last::<Head>(Kind::Head)? {
+            None => (Incarnation::new(rng.draw() >> 2).next(), 1),
+            Some((format, ..)) if format != FORMAT => return Err(RecoverError::Unreadable),
+            Some((_, former, ..)) if former != group => return Err(RecoverError::OtherConfig),
+            Some((.., owner, _)) if owner != node => return Err(RecoverError::OtherNode(owner)),
+            Some((.., run)) => (run.incarnation, run.starts.saturating_add(1)),
+        };
+        Ok(Self {
+            config,
+            group,
+            node,
+            run: Run { incarnation, starts, number: rng.draw() ^ starts },
+        })
+    }
+
+    pub(super) const fn head(&self) -> Head {
+        (FORMAT, self.group, self.node, self.run)
+    }
+}
+
+/// One step of a member.
+pub(super) struct Context<'a> {
+    pub(super) now: Now,
+    pub(super) own: &'a Own,
+    pub(super) journal: &'a mut Journal,
+    pub(super) waiting: &'a mut Waiting,
+    pub(super) out: &'a mut dyn FnMut(Output),
+}
+
+impl Context<'_> {
+    pub(super) fn output(&mut self, output: Output) {
+        (self.out)(output);
+    }
+
+    pub(super) fn event(&mut self, event: Event) {
+        self.output(Output::Event(event));
+    }
+
+    pub(super) fn is_due(&self, deadline: Option<Instant>) -> bool {
+        deadline.is_some_and(|at| at <= self.now.mono)
+    }
+}

@@ -1,0 +1,184 @@
+//! The bytes between clients and members.
+//!
+//! A request is the group's fingerprint, an [`Attempt`], an [`Ask`], and then its command. An answer is the attempt, a [`Reply`], and then
+//! its response.
+
+use super::frames::{Encoding, bytes_of};
+use super::keys::hash;
+use super::mode::Context;
+use super::tickets::Ticket;
+use super::{Config, Keys, Output, PublicKey};
+use crate::bounded::List;
+use crate::id::{ClientId, Digest, NodeId};
+use crate::limits::by_backend;
+use crate::{group, impl_codec};
+
+/// The most bytes of a critical command. The state of a council has all that wait, and must fit into a message.
+pub(super) const CRITICAL: usize = 8 << 10;
+/// The most bytes of a decree. A report is the longest.
+pub(super) const DECREE: usize = by_backend(8 << 10, 512) + 64 * group::WINDOW;
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Attempt {
+    /// A random number of the client's start.
+    pub(super) client: u64,
+    /// It rises, from 1.
+    pub(super) number: u64,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Ask {
+    Ticket,
+    Open(Ticket, ClientId),
+    Command(Ticket, ClientId, u64),
+    /// A change without a quorum.
+    Unmerged(Ticket),
+    /// A [`SignedDecree`] follows.
+    Signed,
+}
+
+impl Ask {
+    pub(super) const fn ticket(self) -> Option<Ticket> {
+        match self {
+            Self::Open(it, _) | Self::Command(it, ..) | Self::Unmerged(it) => Some(it),
+            Self::Ticket | Self::Signed => None,
+        }
+    }
+}
+
+/// Most mean the same as in [`client::Reply`](crate::client::Reply).
+#[derive(Clone, Copy)]
+pub(super) enum Reply {
+    Ticket {
+        ticket: Ticket,
+        is_degraded: bool,
+    },
+    Opened,
+    /// A [`Verdict`] follows.
+    Done,
+    Superseded,
+    NoSession,
+    NotLeader(Option<NodeId>),
+    Busy,
+    Rejected,
+    Unknown,
+    /// The client has another configuration.
+    Foreign,
+    /// A proof follows, and then the verdict that it signs.
+    Signed,
+}
+
+/// What has become of a request.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) enum Verdict<R> {
+    /// The log has the command. It has no response if its bytes were invalid.
+    Applied(Option<R>),
+    /// The command has taken effect, but its response does not fit into a frame.
+    TooLong,
+    /// What the charter has said, if it has not accepted a command.
+    Said(group::Answer),
+    /// The request will never be executed, because its number is used.
+    Void,
+    /// The number of the client's last executed request.
+    Last(u64),
+}
+
+/// The command of the operator.
+pub(super) enum Change {
+    Add(NodeId, PublicKey),
+    Remove(NodeId),
+}
+
+/// A request to the council. An empty one asks for the client's last number.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct SignedDecree<P> {
+    pub(super) client: ClientId,
+    pub(super) sequence: u64,
+    /// It differs between the requests of a client, so no answer passes for that of an equal, earlier request.
+    pub(super) salt: Attempt,
+    pub(super) decree: List<u8, DECREE>,
+    pub(super) proof: P,
+}
+
+impl_codec!(struct Attempt { client, number });
+impl_codec!(struct SignedDecree<P> { client, sequence, salt, decree, proof });
+impl_codec!(enum Change { 0 => Add(node, key), 1 => Remove(node) });
+impl_codec!(enum Verdict<R> { 0 => Applied(response), 1 => TooLong, 2 => Said(answer), 3 => Void, 4 => Last(number) });
+impl_codec!(enum Ask {
+    0 => Ticket,
+    1 => Open(ticket, session),
+    2 => Command(ticket, session, sequence),
+    3 => Unmerged(ticket),
+    4 => Signed,
+});
+impl_codec!(enum Reply {
+    0 => Ticket { ticket, is_degraded },
+    1 => Opened,
+    2 => Done,
+    3 => Superseded,
+    4 => NoSession,
+    5 => NotLeader(leader),
+    6 => Busy,
+    7 => Rejected,
+    8 => Unknown,
+    9 => Foreign,
+    10 => Signed,
+});
+
+/// What all signatures of a group are bound to.
+pub(super) fn identity<K: Keys>(config: &Config) -> Digest {
+    hash::<K>("group:", &|sink| config.encode_shared(sink))
+}
+
+/// What a member signs for its answer to the request with this name.
+pub(super) fn name_of_answer<K: Keys>(request: Digest, verdict: Encoding<'_>) -> Digest {
+    hash::<K>("answer:", encoding!(request; |sink| verdict(sink)))
+}
+
+impl<P> SignedDecree<P> {
+    /// What its client signs. That is the same in every council of the group, so a request outlasts a change of the members.
+    pub(super) fn name<K: Keys>(&self, identity: Digest) -> Digest {
+        hash::<K>(
+            "request:",
+            encoding!(identity, self.client, self.sequence, self.salt, self.decree),
+        )
+    }
+}
+
+impl SignedDecree<()> {
+    pub(super) fn sign<K: Keys>(
+        self,
+        keys: &K,
+        identity: Digest,
+    ) -> (Digest, SignedDecree<K::Proof>) {
+        let (name, Self { client, sequence, salt, decree, .. }) = (self.name::<K>(identity), self);
+        (name, SignedDecree { client, sequence, salt, decree, proof: keys.sign(name.bytes()) })
+    }
+}
+
+/// Where an answer goes.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Caller {
+    pub(super) address: u64,
+    pub(super) attempt: Attempt,
+}
+
+impl Context<'_> {
+    pub(super) fn reply(&mut self, to: Caller, reply: Reply) {
+        self.answer(to, encoding!(reply));
+    }
+
+    /// Answers with the response of the state machine.
+    pub(super) fn respond(&mut self, to: Caller, response: Option<impl crate::codec::Codec>) {
+        let verdict = Verdict::Applied(response);
+        if !self.answer(to, encoding!(Reply::Done, verdict)) {
+            self.answer(to, encoding!(Reply::Done, Verdict::<()>::TooLong));
+        }
+    }
+
+    /// Returns whether the answer has fitted into a frame.
+    pub(super) fn answer(&mut self, to: Caller, answer: Encoding<'_>) -> bool {
+        let bytes = bytes_of(self.own.config.frame, encoding!(to.attempt; |sink| answer(sink)));
+        bytes.map(|bytes| self.output(Output::Answer { to: to.address, bytes })).is_some()
+    }
+}

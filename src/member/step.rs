@@ -1,0 +1,156 @@
+//! A step of a member.
+
+use super::encoded::Command;
+use super::frames::{Fragments, Head};
+use super::mode::Context;
+use super::requests::{Ask, Caller, Reply};
+use super::tickets::{Admission, Tickets};
+use super::{Input, Member, Mode, Output, Status};
+use crate::bounded::List;
+use crate::codec::{Codec, Malformed};
+use crate::event::{Event, Ignored};
+use crate::id::NodeId;
+use crate::machine::{Machine, Outbox, Refused, check_outbox};
+use crate::replica::Request;
+use crate::time::{Instant, Now};
+
+impl<M: Mode> Machine for Member<M> {
+    type Input<'a> = Input<'a>;
+    type Output = Output;
+
+    fn step<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        input: Input<'_>,
+        out: &mut X,
+    ) -> Result<(), Refused> {
+        check_outbox(out, self.max_outputs())?;
+        self.take_step(now, input, &mut |it| out.push(it))
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        match self.status {
+            Status::Starting => (!self.journal.is_syncing()).then_some(self.now),
+            Status::Waiting | Status::Running => self.mode.deadline(),
+            Status::Left | Status::Stopped(_) => None,
+        }
+    }
+
+    fn max_outputs(&self) -> usize {
+        usize::MAX
+    }
+}
+
+impl<M: Mode> Member<M> {
+    fn take_step(
+        &mut self,
+        now: Now,
+        input: Input<'_>,
+        out: &mut dyn FnMut(Output),
+    ) -> Result<(), Refused> {
+        let Self { mode, own, journal, fragments, tickets, waiting, status, .. } = self;
+        let cx = &mut Context {
+            now: Now { mono: now.mono.max(self.now), ..now },
+            own,
+            journal,
+            waiting,
+            out,
+        };
+        match (input, *status) {
+            (_, Status::Left | Status::Stopped(_)) => return Err(Refused::Stopped),
+            (Input::Synced(receipt), _) => {
+                if let Some(written) = cx.confirm(receipt).filter(|_| cx.journal.is_open()) {
+                    mode.synced(&written, cx);
+                }
+            }
+            (Input::Read(number), Status::Running) => cx.read(mode, number)?,
+            (Input::Remove(node), Status::Running) => mode.remove(node, cx)?,
+            (Input::Read(_) | Input::Remove(_), _) => {
+                return Err(Refused::NotLeader { leader: None });
+            }
+            // The senders repeat what arrives too early.
+            (Input::Tick, _) | (_, Status::Starting) => {}
+            (Input::Frame { from, bytes }, _) => {
+                if receive(mode, fragments, (from, bytes), cx).is_err() {
+                    cx.event(Event::Unheeded { from, why: Ignored::Malformed });
+                }
+            }
+            (Input::Request { from, bytes }, _) => {
+                if serve(mode, tickets, (from, bytes), cx).is_err() {
+                    cx.event(Event::Ignored { from: crate::pbft::CLIENT, why: Ignored::Malformed });
+                }
+            }
+        }
+        self.now = cx.now.mono;
+        if cx.journal.is_open() {
+            mode.settle(cx);
+            if cx.submit(mode) {
+                mode.settle(cx);
+            }
+        }
+        cx.finish(|cx| mode.image(cx));
+        if cx.journal.is_open() && *status != mode.status() {
+            *status = mode.status();
+            if *status != Status::Running {
+                cx.give_up();
+            }
+            cx.output(Output::Status(*status));
+        }
+        Ok(())
+    }
+}
+
+/// Handles a frame.
+fn receive(
+    mode: &mut impl Mode,
+    fragments: &mut Fragments,
+    (from, mut bytes): (NodeId, &[u8]),
+    cx: &mut Context<'_>,
+) -> Result<(), Malformed> {
+    let head = Head::decode(&mut bytes)?;
+    match head.fragment {
+        _ if head.group != cx.own.group => cx.output(Output::Foreign(from)),
+        _ if from == cx.own.node || bytes.len() > cx.own.config.frame => return Err(Malformed),
+        None => _ = mode.hear((from, head.run), bytes, cx)?,
+        Some(fragment) => {
+            if let Some(message) = fragments.take(from, fragment, bytes) {
+                mode.hear((from, head.run), &message, cx)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Handles a client's request.
+fn serve(
+    mode: &mut impl Mode,
+    tickets: &mut Tickets,
+    (address, mut bytes): (u64, &[u8]),
+    cx: &mut Context<'_>,
+) -> Result<(), Malformed> {
+    let (group, attempt, ask): (u64, _, Ask) = Codec::decode(&mut bytes)?;
+    let from = Caller { address, attempt };
+    let command = List::copy_of(bytes).filter(|it| it.len() <= cx.own.config.longest_command());
+    match (ask, ask.ticket().map(|it| tickets.admit(attempt, it)), command) {
+        _ if group != cx.own.group.0 => cx.reply(from, Reply::Foreign),
+        (Ask::Ticket, ..) => cx.reply(
+            from,
+            Reply::Ticket { ticket: tickets.issue(), is_degraded: mode.is_degraded() },
+        ),
+        (Ask::Signed, ..) => mode.take_signed(from, bytes, cx),
+        (.., None) => cx.reply(from, Reply::Rejected),
+        (_, Some(Admission::Forgotten), _) => cx.reply(from, Reply::Unknown),
+        (Ask::Unmerged(_), Some(it @ (Admission::First | Admission::Repeated)), _) => {
+            mode.take_unmerged(from, bytes, it == Admission::Repeated, cx);
+        }
+        (Ask::Open(_, client), Some(Admission::First), _) => {
+            cx.hold(from, Request::Open { client });
+        }
+        (Ask::Command(_, client, sequence), Some(Admission::First), Some(it)) => {
+            cx.hold(from, Request::Command { client, sequence, command: Command::Whole(it) });
+        }
+        // The first copy, or a later attempt, gets the answer.
+        _ => {}
+    }
+    Ok(())
+}

@@ -1,0 +1,139 @@
+//! The normal commands and the reads that wait for the replica.
+
+use super::encoded::{Command, Encoded};
+use super::mode::Context;
+use super::requests::{Caller, Reply};
+use super::{Mode, Output, State};
+use crate::bounded::{List, Ring};
+use crate::id::{ClientId, Index};
+use crate::limits::{Limit, MOST};
+use crate::machine::Refused;
+use crate::raft::Read;
+use crate::replica::{self, Outcome, Replica, Request, client_behind};
+
+/// A client, with its session and the number of its command. The request to open a session has the number zero.
+type Waiter = (Caller, ClientId, u64);
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) struct Waiting {
+    /// The requests that are not in the log yet, and their clients.
+    held: List<Request<Command>, { MOST.batch }>,
+    callers: List<Waiter, { MOST.batch }>,
+    /// Whether the replica is taking the first of them.
+    is_submitting: bool,
+    logged: Ring<(Index, Waiter), { MOST.entries }>,
+    /// The host's number of the read that begins in this step, and the reads that have begun.
+    next_read: u64,
+    reads: Ring<(Read, u64), { MOST.window }>,
+}
+
+impl Context<'_> {
+    pub(super) fn hold(&mut self, from: Caller, request: Request<Command>) {
+        let (client, sequence) = match request {
+            Request::Open { client } => (client, 0),
+            Request::Command { client, sequence, .. } => (client, sequence),
+        };
+        if client_behind(client).is_some() {
+            // The replica would refuse the requests of other clients with it.
+            self.reply(from, Reply::Rejected);
+        } else if self.waiting.held.push(request).is_err()
+            || self.waiting.callers.push((from, client, sequence)).is_err()
+        {
+            self.reply(from, Reply::Busy);
+        }
+    }
+
+    /// Submits the requests that wait, as far as there is room. Those that arrive during a sync share one proposal. Returns whether there were any.
+    pub(super) fn submit(&mut self, mode: &mut impl Mode) -> bool {
+        if self.waiting.held.is_empty() || self.journal.is_syncing() {
+            return false;
+        }
+        let mut held = core::mem::take(&mut self.waiting.held);
+        let batch = self.own.config.limits().batch;
+        while let Some(requests @ [_, ..]) = held.get(..held.len().min(batch).min(mode.room())) {
+            let count = requests.len();
+            self.waiting.is_submitting = true;
+            if let Err(refused) = mode.feed(replica::Input::Submit { requests }, self) {
+                let reply = match refused {
+                    // A later part of the step has failed.
+                    _ if !self.waiting.is_submitting => Reply::Unknown,
+                    Refused::NotLeader { leader } => {
+                        Reply::NotLeader(leader.and_then(|it| mode.node_at(it)))
+                    }
+                    _ => Reply::Busy,
+                };
+                let callers = core::mem::take(&mut self.waiting.callers);
+                callers.iter().take(count).for_each(|it| self.reply(it.0, reply));
+                self.waiting.callers = callers;
+            }
+            self.waiting.is_submitting = false;
+            self.waiting.callers.drop_front(count);
+            held.drop_front(count);
+        }
+        self.waiting.held = held;
+        true
+    }
+
+    pub(super) fn read(&mut self, mode: &mut impl Mode, number: u64) -> Result<(), Refused> {
+        if self.waiting.reads.room() == 0 {
+            return Err(Refused::Full(Limit::Requests));
+        }
+        self.waiting.next_read = number;
+        let result = mode.feed(replica::Input::Read, self);
+        self.waiting.next_read = 0;
+        result
+    }
+
+    /// Handles an output of the replica that concerns clients.
+    pub(super) fn follow<S: State>(
+        &mut self,
+        replica: &Replica<Encoded<S>>,
+        output: replica::Output,
+    ) {
+        let Waiting { callers, is_submitting, logged, next_read, reads, .. } = &mut *self.waiting;
+        match output {
+            replica::Output::Submitted { first, count } if core::mem::take(is_submitting) => {
+                // There is room for a whole log.
+                callers
+                    .iter()
+                    .zip(0..count)
+                    .for_each(|(it, nth)| _ = logged.push((first.index.plus(nth.into()), *it)));
+            }
+            replica::Output::Applied { index } => {
+                while let Some(&(_, (to, client, sequence))) =
+                    self.waiting.logged.get(0).filter(|it| it.0 <= index)
+                {
+                    self.waiting.logged.pop_front();
+                    match replica.outcome(client, sequence) {
+                        Outcome::Done(response) => self.respond(to, response.clone()),
+                        Outcome::Opened => self.reply(to, Reply::Opened),
+                        Outcome::Superseded => self.reply(to, Reply::Superseded),
+                        Outcome::NoSession => self.reply(to, Reply::NoSession),
+                    }
+                }
+            }
+            replica::Output::Following { .. } => self.give_up(),
+            replica::Output::Reading { read } => _ = reads.push((read, *next_read)),
+            replica::Output::Readable { read } => self.end_reads(Some(read), Output::Readable),
+            replica::Output::Unreadable { read } => self.end_reads(Some(read), Output::Unreadable),
+            _ => {}
+        }
+    }
+
+    /// Ends all that the replica has begun. The clients ask the next leader.
+    pub(super) fn give_up(&mut self) {
+        while let Some((_, (to, ..))) = self.waiting.logged.pop_front() {
+            self.reply(to, Reply::Unknown);
+        }
+        self.end_reads(None, Output::Unreadable);
+    }
+
+    fn end_reads(&mut self, last: Option<Read>, output: fn(u64) -> Output) {
+        while let Some(&(_, number)) =
+            self.waiting.reads.get(0).filter(|it| last.is_none_or(|last| it.0 <= last))
+        {
+            self.waiting.reads.pop_front();
+            self.output(output(number));
+        }
+    }
+}
