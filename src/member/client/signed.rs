@@ -92,7 +92,7 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
             (Members::first(cx.own.config.contacts.len()), self.gives_up_at.since(cx.now.mono));
         let machine = broadcast::Client::new(broadcast::Config {
             members,
-            first: 1,
+            first: 0,
             resend: cx.own.config.timeout,
             give_up,
         });
