@@ -108,7 +108,8 @@ pub struct Council<S: StateMachine> {
 impl<S: StateMachine> Council<S> {
     /// Creates a member at the start of its group. After a restart, first restore it: call
     /// [`replay`](Self::replay) with each stored record, then [`recover`](Self::recover) with the
-    /// newest durable state.
+    /// newest durable state. Then give the stored new-view message as [`Input::NewView`]. A member that gets
+    /// it neither from its host nor from another member leaves the view after one timeout.
     ///
     /// # Errors
     /// [`pbft::ConfigError`] if the configuration is invalid.

@@ -100,7 +100,7 @@ enum ViewState {
     Changing,
     /// The view has begun.
     Active,
-    /// The view had begun before a restart. The host must give the stored new-view message again.
+    /// The view had begun before a restart. This member waits one timeout for its new-view message.
     Restored,
 }
 
@@ -162,7 +162,7 @@ pub struct Pbft {
     /// The number of views in a row without progress. Each doubles the timeout. A commit lowers the number.
     failed_views: u8,
     /// The time by which the present view must have begun. Set once a quorum has left all earlier
-    /// views.
+    /// views, and after a restart.
     new_view_due: Option<Instant>,
     /// When the turn of the present primary ends. Set with the first value that it gets committed.
     turn_ends: Option<Instant>,
@@ -186,7 +186,8 @@ pub(crate) fn primary_among(members: Members, view: View) -> Option<Slot> {
 impl Pbft {
     /// Creates a member at the start of its group. After a restart, first restore its state: call
     /// [`replay`](Pbft::replay) with each stored record, in the order of writing, before the first
-    /// step.
+    /// step. Then give the stored new-view message as [`Input::NewView`]. A member that gets
+    /// it neither from its host nor from another member leaves the view after one timeout.
     ///
     /// # Errors
     /// [`ConfigError`] if the configuration is invalid.

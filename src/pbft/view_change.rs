@@ -157,6 +157,10 @@ impl Pbft {
     /// For the timeout, members that want a later view count too. They have given up this view, and
     /// without the timeout this member could wait for it for ever.
     pub(super) fn advance_view_change<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
+        if self.view_state == ViewState::Restored && self.new_view_due.is_none() {
+            // Perhaps neither the host nor any other member still has the new-view message.
+            self.new_view_due = Some(self.now.after(self.timeout()));
+        }
         if self.view_state != ViewState::Changing {
             return;
         }
@@ -225,6 +229,7 @@ impl Pbft {
         if self.view_state == ViewState::Restored && view == self.view {
             // This member was in the view before it restarted. Its votes from then stand.
             self.view_state = ViewState::Active;
+            self.new_view_due = None;
         } else {
             self.activate_view(view, beginning.last());
             let write = Write::Entered { view, opened: self.opened };

@@ -291,3 +291,37 @@ fn crash_at_every_point(victim: u8) {
 fn no_member_contradicts_itself_after_a_crash_at_any_point() {
     (0..4).for_each(crash_at_every_point);
 }
+
+fn give_new_view(c: &mut Alone) {
+    let changes = [1, 2, 3].map(|it| (Slot::new(it), change(1, [])));
+    let new_view = NewView { view: View::new(1), changes: &changes };
+    c.step(Input::NewView(Verified::attest(Slot::new(1), new_view))).unwrap();
+}
+
+/// A member that has prepared a value in view 1, half a timeout after its restart.
+fn restarted_in_a_later_view() -> Alone {
+    let mut c = Alone::new(4, 0);
+    give_new_view(&mut c);
+    c.votes([1, 2], Phase::Prepare, 1, 1, c.value(1));
+    let mut c = c.restarted(c.written.len());
+    c.pass(c.machine.config().timeout.divided(2));
+    assert_eq!((c.machine.view(), c.machine.is_active()), (View::new(1), false));
+    c
+}
+
+#[test]
+fn a_restart_without_the_new_view_message_ends_in_a_view_change() {
+    let mut c = restarted_in_a_later_view();
+    c.pass(c.machine.config().timeout);
+    assert!(c.outputs.iter().any(|it| matches!(it, Output::SendViewChange { .. })));
+    let change = c.machine.view_change().unwrap();
+    assert_eq!((change.view, change.claims.len()), (View::new(2), 1));
+}
+
+#[test]
+fn a_restart_with_the_new_view_message_stays_in_the_view() {
+    let mut c = restarted_in_a_later_view();
+    give_new_view(&mut c);
+    c.pass(c.machine.config().timeout.times(5));
+    assert_eq!((c.machine.view(), c.machine.is_active()), (View::new(1), true));
+}
