@@ -18,6 +18,9 @@
 //!
 //! Sessions, leases and names must be the same for all members of a group. A value that is no number or outside its range stops the
 //! build.
+//!
+//! If any crate of a build turns `alloc` on, the limits are those of a server, whatever these variables say. Choose the feature
+//! `inline-only` instead of `heapless` to make that a compile error. It is not checked together with `arbitrary`, which needs `std`.
 
 use crate::machine::Refused;
 

@@ -221,3 +221,17 @@ fn an_iterator_over_a_map_does_not_borrow_its_first_key() {
     }
     assert!(above(&map, 1).eq([2, 3]));
 }
+
+#[test]
+fn inline_only_does_not_compile_with_alloc() {
+    let is_refused = |features: &[&str]| {
+        // This stops after macros are expanded.
+        let output = std::process::Command::new("rustc")
+            .args(["src/lib.rs", "--edition=2024", "--crate-type=lib", "--emit=dep-info=-"])
+            .args(features.iter().map(|it| format!("--cfg=feature={it:?}")))
+            .output();
+        String::from_utf8_lossy(&output.unwrap().stderr).contains("`inline-only` and `alloc`")
+    };
+    assert!(is_refused(&["inline-only", "heapless", "alloc"]));
+    assert!(!is_refused(&["heapless", "alloc"]));
+}

@@ -8,6 +8,13 @@
 //!
 //! [`limits`]: crate::limits
 
+// `arbitrary` needs `std`, so no firmware has it. The exception lets `--all-features` build.
+#[cfg(all(feature = "inline-only", feature = "alloc", not(feature = "arbitrary")))]
+compile_error!(
+    "quorate has the features `inline-only` and `alloc`; `cargo tree -e features -i quorate` shows \
+     which dependency needs `default-features = false`"
+);
+
 mod list;
 mod map;
 #[cfg(all(feature = "alloc", target_has_atomic = "ptr"))]
