@@ -453,6 +453,7 @@ impl<K: Ord, T, X: Outbox<Output<K, T>> + ?Sized> Outbox<reconcile::Output<K, T>
             reconcile::Output::Send { message: Message::Part(part), .. } => self.part = Some(part),
             reconcile::Output::Send { to, message } => self.out.push(Output::Send { to, message }),
             reconcile::Output::Joined => self.has_joined = true,
+            reconcile::Output::Store { .. } => {}
         }
     }
 

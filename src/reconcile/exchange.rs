@@ -69,6 +69,14 @@ pub enum Output<K, T> {
     },
     /// The message that the last input contained has changed the document.
     Joined,
+    /// Replace the stored document by [the present one](super::Reconciler::document), sync, and give
+    /// [`Input::Stored`](super::Input::Stored). A host that has several of these may skip all but the last.
+    /// Only a [durable](super::Reconciler::durable) reconciler outputs this.
+    #[non_exhaustive]
+    Store {
+        /// The number of this write.
+        number: u64,
+    },
 }
 
 /// What a replica remembers of a peer.

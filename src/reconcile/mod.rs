@@ -14,10 +14,12 @@
 //! 3. A peer that no longer knows what the missing changes have removed sends its whole document:
 //!    [`Document::missing`].
 //! 4. Any peer that has seen enough continues a transfer. Another one may begin anew only after ten intervals without a part.
+//! 5. A [durable](Reconciler::durable) replica sends a part only when its own changes in that part are on the disk.
 //!
 //! A document with [rules](crate::rules) 1 or 2 speaks as version 0.1.0 does. It joins each part at once, and a whole document begins
 //! anew whenever its sender forgets a removal.
 
+mod durability;
 mod exchange;
 
 pub use exchange::{Config, Exchange, Message, Output};
@@ -29,6 +31,7 @@ use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::time::{Instant, Now};
 use core::fmt::Debug;
 use core::hash::Hash;
+use durability::{Disk, Holding};
 
 /// A place or data in a document that replicas exchange.
 pub trait Part: Codec + Ord + Clone + Hash + Debug + 'static {}
@@ -48,6 +51,8 @@ pub enum Input<'a, K, T> {
         /// The message.
         message: &'a Message<K, T>,
     },
+    /// The [`Output::Store`] with this number is durable. Refused if there was none.
+    Stored(u64),
 }
 
 /// A replica of a document that exchanges it with others.
@@ -55,15 +60,39 @@ pub enum Input<'a, K, T> {
 pub struct Reconciler<K: Ord, T> {
     document: Document<K, T>,
     exchange: Exchange,
+    disk: Option<Disk<K, T>>,
 }
 
 impl<K: Part, T: Part> Reconciler<K, T> {
-    /// A replica that exchanges this document with these peers.
+    /// A replica that exchanges this document with these peers. Make it [`durable`](Self::durable) if it ever restarts.
     #[must_use]
     pub fn new(config: Config, peers: Members, document: Document<K, T>) -> Self {
         let mut exchange = Exchange::new(config);
         exchange.set_peers(peers);
-        Self { document, exchange }
+        Self { document, exchange, disk: None }
+    }
+
+    /// The same replica, which says when to store the document, and holds its changes back until they are stored. So a restart from
+    /// the stored document loses only changes that no peer has.
+    ///
+    /// Without `alloc` one peer's part waits for the disk, and the other peers ask again.
+    ///
+    /// ```
+    /// # use quorate::{Machine, bounded::List, crdt::Document, id::Members, reconcile::*, time::*};
+    /// # let now = Now::both(Instant::ORIGIN, Wall::from_micros(0));
+    /// # let (peers, document) = (Members::NONE, Document::<u8, u8>::default());
+    /// let mut replica = Reconciler::new(Config::new(), peers, document).durable();
+    /// let mut out = List::<_, 70>::new();
+    /// replica.step(now, Input::Tick, &mut out)?;
+    /// let Some(Output::Store { number, .. }) = out.pop() else { unreachable!() };
+    /// // Write `replica.document()`, and sync.
+    /// replica.step(now, Input::Stored(number), &mut out)?;
+    /// # Ok::<(), quorate::Refused>(())
+    /// ```
+    #[must_use]
+    pub fn durable(mut self) -> Self {
+        self.disk.get_or_insert_with(Disk::new);
+        self
     }
 
     /// The document.
@@ -72,12 +101,19 @@ impl<K: Part, T: Part> Reconciler<K, T> {
         &self.document
     }
 
-    /// Changes the document.
+    /// Changes the document. The next step of a [durable](Self::durable) replica is then due, and outputs [`Output::Store`].
+    ///
+    /// **Any other host must store the document, and sync, before the next step.** If a replica restarts without a change that it has
+    /// sent, its next change makes that one look removed, and all replicas delete its data.
     ///
     /// # Errors
     /// As [`Document::join`].
     pub fn change(&mut self, delta: &Delta<K, T>) -> Result<bool, Error> {
-        self.document.join(delta)
+        let is_new = self.document.join(delta)?;
+        if is_new && let Some(disk) = &mut self.disk {
+            disk.note_change();
+        }
+        Ok(is_new)
     }
 }
 
@@ -92,18 +128,30 @@ impl<K: Part, T: Part> Machine for Reconciler<K, T> {
         out: &mut X,
     ) -> Result<(), Refused> {
         check_outbox(out, self.max_outputs())?;
-        if let Input::Message { from, message } = input {
-            self.exchange.receive(now.mono, &mut self.document, from, message, out);
+        match input {
+            Input::Tick => {}
+            Input::Message { from, message } => {
+                let out = &mut Holding { disk: self.disk.as_mut(), out };
+                self.exchange.receive(now.mono, &mut self.document, from, message, out);
+            }
+            Input::Stored(number) => {
+                self.disk.as_mut().ok_or(Refused::Meaningless)?.confirm(number)?;
+            }
+        }
+        if let Some(disk) = &mut self.disk {
+            disk.settle(out);
         }
         self.exchange.ask(now.mono, &self.document, out);
         Ok(())
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.exchange.deadline()
+        let must_write = self.disk.as_ref().is_some_and(Disk::must_write);
+        if must_write { Some(Instant::ORIGIN) } else { self.exchange.deadline() }
     }
 
     fn max_outputs(&self) -> usize {
-        Exchange::MOST
+        // A write, and a part for each peer.
+        if self.disk.is_some() { Exchange::MOST.saturating_mul(2) } else { Exchange::MOST }
     }
 }

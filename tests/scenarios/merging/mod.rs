@@ -1,6 +1,7 @@
 //! Changes that members take without a quorum, and their way into the log and to other replicas.
 
 mod cost;
+mod durable;
 mod former_deletions;
 mod limits;
 mod log;
