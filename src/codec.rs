@@ -167,6 +167,16 @@ macro_rules! number {
 number!(crate::id::Index, crate::id::Term, crate::id::ClientId);
 number!(crate::id::NodeId, crate::id::Incarnation, crate::id::View, crate::id::GroupId);
 
+/// In microseconds.
+impl Codec for crate::time::Span {
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        self.as_micros().encode(sink)
+    }
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        u64::decode(bytes).map(Self::micros)
+    }
+}
+
 impl Codec for () {
     fn encode<S: Sink + ?Sized>(&self, _: &mut S) -> Result<(), NoRoom> {
         Ok(())

@@ -150,17 +150,7 @@ impl Stamp {
     }
 }
 
-impl crate::codec::Codec for Stamp {
-    fn encode<S: crate::codec::Sink + ?Sized>(
-        &self,
-        sink: &mut S,
-    ) -> Result<(), crate::codec::NoRoom> {
-        self.0.encode(sink)
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, crate::codec::Malformed> {
-        u64::decode(bytes).map(Self)
-    }
-}
+crate::impl_codec!(struct Stamp(number));
 
 /// The configuration of a clock.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]

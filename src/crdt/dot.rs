@@ -272,14 +272,7 @@ impl DotContext {
     }
 }
 
-impl Codec for Actor {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.0.encode(sink)
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        u64::decode(bytes).map(Self)
-    }
-}
+crate::impl_codec!(struct Actor(number));
 
 impl Codec for Dot {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {

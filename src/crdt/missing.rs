@@ -214,24 +214,6 @@ impl Codec for Wanted {
     }
 }
 
-impl<K: Codec, T: Codec> Codec for Part<K, T> {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.delta.encode(sink)?;
-        self.next.encode(sink)?;
-        self.is_last.encode(sink)
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        let (delta, next) = (Codec::decode(bytes)?, Codec::decode(bytes)?);
-        Ok(Self { delta, next, is_last: Codec::decode(bytes)? })
-    }
-}
+crate::impl_codec!(struct Part<K, T> { delta, next, is_last });
 
-impl Codec for Progress {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.upto.encode(sink)?;
-        self.forgotten.encode(sink)
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(Self { upto: Codec::decode(bytes)?, forgotten: Codec::decode(bytes)? })
-    }
-}
+crate::impl_codec!(struct Progress { upto, forgotten });

@@ -204,29 +204,9 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
     }
 }
 
-impl Codec for Cursor {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.upto.encode(sink)?;
-        self.owed.encode(sink)?;
-        self.whole.encode(sink)
-    }
+crate::impl_codec!(struct Cursor { upto, owed, whole });
 
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        let (upto, owed, whole) = Codec::decode(bytes)?;
-        Ok(Self { upto, owed, whole })
-    }
-}
-
-impl Codec for Whole {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.purged.encode(sink)?;
-        self.retired_upto.encode(sink)
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Codec::decode(bytes).map(|(purged, retired_upto)| Self { purged, retired_upto })
-    }
-}
+crate::impl_codec!(struct Whole { purged, retired_upto });
 
 impl Codec for Link {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {

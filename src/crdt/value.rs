@@ -1,7 +1,6 @@
 //! What stands at a place of a document.
 
 use super::Dot;
-use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
 
 /// What stands at a place of a document.
@@ -71,36 +70,11 @@ impl<T> Value<T> {
     }
 }
 
-impl<T: Codec> Codec for Value<T> {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        match self {
-            Self::Count(share) => {
-                0_u8.encode(sink)?;
-                share.encode(sink)
-            }
-            Self::Data(data) => {
-                1_u8.encode(sink)?;
-                data.encode(sink)
-            }
-            Self::Mark => 2_u8.encode(sink),
-            Self::Share { since, sum } => (3_u8, *since, *sum).encode(sink),
-            Self::Reset { of, since, sum } => (4_u8, (*of, *since, *sum)).encode(sink),
-            Self::Dated { at, data } => {
-                (5_u8, *at).encode(sink)?;
-                data.encode(sink)
-            }
-        }
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        match u8::decode(bytes)? {
-            0 => i64::decode(bytes).map(Self::Count),
-            1 => T::decode(bytes).map(Self::Data),
-            2 => Ok(Self::Mark),
-            3 => Codec::decode(bytes).map(|(since, sum)| Self::Share { since, sum }),
-            4 => Codec::decode(bytes).map(|(of, since, sum)| Self::Reset { of, since, sum }),
-            5 => Codec::decode(bytes).map(|(at, data)| Self::Dated { at, data }),
-            _ => Err(Malformed),
-        }
-    }
-}
+crate::impl_codec!(enum Value<T> {
+    0 => Count(share),
+    1 => Data(data),
+    2 => Mark,
+    3 => Share { since, sum },
+    4 => Reset { of, since, sum },
+    5 => Dated { at, data },
+});

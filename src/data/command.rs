@@ -79,64 +79,17 @@ pub enum Response {
     Refused(Error),
 }
 
-impl Codec for Command {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        match self {
-            Self::Add { name, amount } => {
-                0_u8.encode(sink)?;
-                name.encode(sink)?;
-                amount.encode(sink)
-            }
-            Self::Write { name, text } => {
-                1_u8.encode(sink)?;
-                name.encode(sink)?;
-                text.encode(sink)
-            }
-            Self::Insert { name, element } => {
-                2_u8.encode(sink)?;
-                name.encode(sink)?;
-                element.encode(sink)
-            }
-            Self::Remove { name, element } => {
-                3_u8.encode(sink)?;
-                name.encode(sink)?;
-                element.encode(sink)
-            }
-            Self::Delete { name } => {
-                4_u8.encode(sink)?;
-                name.encode(sink)
-            }
-            Self::Merge(delta) => {
-                5_u8.encode(sink)?;
-                delta.encode(sink)
-            }
-            Self::Resize { room } => {
-                6_u8.encode(sink)?;
-                room.encode(sink)
-            }
-            Self::RaiseRules { to } => {
-                7_u8.encode(sink)?;
-                to.encode(sink)
-            }
-            Self::SetLimit { bytes } => (8_u8, *bytes).encode(sink),
-        }
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(match u8::decode(bytes)? {
-            0 => Self::Add { name: Codec::decode(bytes)?, amount: Codec::decode(bytes)? },
-            1 => Self::Write { name: Codec::decode(bytes)?, text: Codec::decode(bytes)? },
-            2 => Self::Insert { name: Codec::decode(bytes)?, element: Codec::decode(bytes)? },
-            3 => Self::Remove { name: Codec::decode(bytes)?, element: Codec::decode(bytes)? },
-            4 => Self::Delete { name: Codec::decode(bytes)? },
-            5 => Self::Merge(Codec::decode(bytes)?),
-            6 => Self::Resize { room: Codec::decode(bytes)? },
-            7 => Self::RaiseRules { to: Codec::decode(bytes)? },
-            8 => Self::SetLimit { bytes: Codec::decode(bytes)? },
-            _ => return Err(Malformed),
-        })
-    }
-}
+crate::impl_codec!(enum Command {
+    0 => Add { name, amount },
+    1 => Write { name, text },
+    2 => Insert { name, element },
+    3 => Remove { name, element },
+    4 => Delete { name },
+    5 => Merge(delta),
+    6 => Resize { room },
+    7 => RaiseRules { to },
+    8 => SetLimit { bytes },
+});
 
 impl Codec for Response {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {

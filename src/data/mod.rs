@@ -34,6 +34,8 @@ enum Field {
     Element(Text),
 }
 
+crate::impl_codec!(enum Field { 0 => Counter, 1 => Text, 2 => Element(element) });
+
 impl Place {
     const fn counter(name: Name) -> Self {
         Self { name, field: Field::Counter }
@@ -233,27 +235,4 @@ impl Mergeable for Data {
     }
 }
 
-impl Codec for Place {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.name.encode(sink)?;
-        match &self.field {
-            Field::Counter => 0_u8.encode(sink),
-            Field::Text => 1_u8.encode(sink),
-            Field::Element(element) => {
-                2_u8.encode(sink)?;
-                element.encode(sink)
-            }
-        }
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        let name = Name::decode(bytes)?;
-        let field = match u8::decode(bytes)? {
-            0 => Field::Counter,
-            1 => Field::Text,
-            2 => Field::Element(Text::decode(bytes)?),
-            _ => return Err(Malformed),
-        };
-        Ok(Self { name, field })
-    }
-}
+crate::impl_codec!(struct Place { name, field });

@@ -6,7 +6,6 @@
 use super::outbox::GroupOutbox;
 use super::{Command, Group, HashFunction, Output};
 use crate::bounded::Map;
-use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
 use crate::id::Slot;
 use crate::limits::MOST;
@@ -50,6 +49,8 @@ pub(super) enum Reason {
     Answer(u64),
 }
 
+crate::impl_codec!(enum Reason { 0 => Notice, 1 => Question, 2 => Answer(asked) });
+
 impl HeldBack {
     /// The sender's time.
     pub(super) const fn time(self) -> Stamp {
@@ -57,27 +58,7 @@ impl HeldBack {
     }
 }
 
-impl Codec for HeldBack {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        (self.epoch, self.wall, self.by).encode(sink)?;
-        match self.reason {
-            Reason::Notice => 0_u8.encode(sink),
-            Reason::Question => 1_u8.encode(sink),
-            Reason::Answer(asked) => (2_u8, asked).encode(sink),
-        }
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        let (epoch, wall, by) = Codec::decode(bytes)?;
-        let reason = match u8::decode(bytes)? {
-            0 => Reason::Notice,
-            1 => Reason::Question,
-            2 => Reason::Answer(u64::decode(bytes)?),
-            _ => return Err(Malformed),
-        };
-        Ok(Self { epoch, wall, by, reason })
-    }
-}
+crate::impl_codec!(struct HeldBack { epoch, wall, by, reason });
 
 /// The last word of each member: its epoch, and its time at an instant of this member.
 pub(super) type Words = Map<Slot, (u32, Stamp, Instant), { MOST.members }>;

@@ -66,21 +66,7 @@ pub struct Critical<C> {
     pub command: C,
 }
 
-impl<C: Codec> Codec for Critical<C> {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.client.encode(sink)?;
-        self.sequence.encode(sink)?;
-        self.command.encode(sink)
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(Self {
-            client: ClientId::decode(bytes)?,
-            sequence: u64::decode(bytes)?,
-            command: C::decode(bytes)?,
-        })
-    }
-}
+crate::impl_codec!(struct Critical<C> { client, sequence, command });
 
 /// How an epoch begins: the log up to the base, then a no-op entry and critical commands.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -183,16 +169,7 @@ impl Checkpoint {
     pub(super) const FIRST: Self = Self { at: Point::ORIGIN, state: Digest::NULL };
 }
 
-impl Codec for Checkpoint {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.at.encode(sink)?;
-        self.state.encode(sink)
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(Self { at: Point::decode(bytes)?, state: Digest::decode(bytes)? })
-    }
-}
+crate::impl_codec!(struct Checkpoint { at, state });
 
 pub(super) fn encode_list<T: Codec, S: Sink + ?Sized, const N: usize>(
     list: &List<T, N>,

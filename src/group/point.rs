@@ -1,7 +1,7 @@
 //! Points of the log. The digest of a point covers the whole log up to it, so two members whose points are equal
 //! have equal logs, whatever a lying leader has told them.
 
-use crate::codec::{Codec, Malformed, NoRoom, Sink};
+use crate::codec::{Codec, Sink};
 use crate::hlc::Stamp;
 use crate::id::{Digest, EntryId, Term};
 use crate::replica::Entry;
@@ -56,18 +56,4 @@ impl Point {
     }
 }
 
-impl Codec for Point {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.entry.encode(sink)?;
-        self.stamp.encode(sink)?;
-        self.digest.encode(sink)
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(Self {
-            entry: EntryId::decode(bytes)?,
-            stamp: Stamp::decode(bytes)?,
-            digest: Digest::decode(bytes)?,
-        })
-    }
-}
+crate::impl_codec!(struct Point { entry, stamp, digest });

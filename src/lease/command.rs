@@ -1,7 +1,6 @@
 //! The commands of the lease table, and its responses.
 
 use super::{Name, Token};
-use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
 use crate::time::Span;
 
@@ -45,43 +44,12 @@ pub enum Command {
     Expire,
 }
 
-impl Codec for Command {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        match *self {
-            Self::Acquire { scope, holder, duration } => {
-                0_u8.encode(sink)?;
-                scope.encode(sink)?;
-                holder.encode(sink)?;
-                duration.as_micros().encode(sink)
-            }
-            Self::Renew { scope, token } => {
-                1_u8.encode(sink)?;
-                scope.encode(sink)?;
-                token.encode(sink)
-            }
-            Self::Release { scope, token } => {
-                2_u8.encode(sink)?;
-                scope.encode(sink)?;
-                token.encode(sink)
-            }
-            Self::Expire => 3_u8.encode(sink),
-        }
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(match u8::decode(bytes)? {
-            0 => Self::Acquire {
-                scope: Name::decode(bytes)?,
-                holder: Name::decode(bytes)?,
-                duration: u64::decode(bytes).map(Span::micros)?,
-            },
-            1 => Self::Renew { scope: Name::decode(bytes)?, token: Token::decode(bytes)? },
-            2 => Self::Release { scope: Name::decode(bytes)?, token: Token::decode(bytes)? },
-            3 => Self::Expire,
-            _ => return Err(Malformed),
-        })
-    }
-}
+crate::impl_codec!(enum Command {
+    0 => Acquire { scope, holder, duration },
+    1 => Renew { scope, token },
+    2 => Release { scope, token },
+    3 => Expire,
+});
 
 /// The response to a command.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -134,61 +102,13 @@ pub enum Response {
     },
 }
 
-impl Codec for Response {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        match *self {
-            Self::Granted { token, duration, expires_at } => {
-                0_u8.encode(sink)?;
-                token.encode(sink)?;
-                duration.as_micros().encode(sink)?;
-                expires_at.encode(sink)
-            }
-            Self::Released => 1_u8.encode(sink),
-            Self::Swept { count } => {
-                2_u8.encode(sink)?;
-                count.encode(sink)
-            }
-            Self::Held { holder, token, expires_at } => {
-                3_u8.encode(sink)?;
-                holder.encode(sink)?;
-                token.encode(sink)?;
-                expires_at.encode(sink)
-            }
-            Self::Expired { free_at } => {
-                4_u8.encode(sink)?;
-                free_at.encode(sink)
-            }
-            Self::NotHeld => 5_u8.encode(sink),
-            Self::Full => 6_u8.encode(sink),
-            Self::BadDuration { least, most } => {
-                7_u8.encode(sink)?;
-                least.as_micros().encode(sink)?;
-                most.as_micros().encode(sink)
-            }
-        }
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(match u8::decode(bytes)? {
-            0 => Self::Granted {
-                token: Token::decode(bytes)?,
-                duration: u64::decode(bytes).map(Span::micros)?,
-                expires_at: Stamp::decode(bytes)?,
-            },
-            1 => Self::Released,
-            2 => Self::Swept { count: u32::decode(bytes)? },
-            3 => Self::Held {
-                holder: Name::decode(bytes)?,
-                token: Token::decode(bytes)?,
-                expires_at: Stamp::decode(bytes)?,
-            },
-            4 => Self::Expired { free_at: Stamp::decode(bytes)? },
-            5 => Self::NotHeld,
-            6 => Self::Full,
-            7 => Self::BadDuration {
-                least: u64::decode(bytes).map(Span::micros)?,
-                most: u64::decode(bytes).map(Span::micros)?,
-            },
-            _ => return Err(Malformed),
-        })
-    }
-}
+crate::impl_codec!(enum Response {
+    0 => Granted { token, duration, expires_at },
+    1 => Released,
+    2 => Swept { count },
+    3 => Held { holder, token, expires_at },
+    4 => Expired { free_at },
+    5 => NotHeld,
+    6 => Full,
+    7 => BadDuration { least, most },
+});

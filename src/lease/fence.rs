@@ -1,6 +1,5 @@
 //! Fencing tokens, and the check at the resource that a lease protects.
 
-use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::id::Index;
 use core::fmt;
 
@@ -41,14 +40,7 @@ impl fmt::Display for Token {
     }
 }
 
-impl Codec for Token {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.0.encode(sink)
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Index::decode(bytes).map(Self)
-    }
-}
+crate::impl_codec!(struct Token(index));
 
 /// Protects a resource from former lease holders: it rejects every token that is lower than one it
 /// has seen.
@@ -89,14 +81,7 @@ impl Fence {
     }
 }
 
-impl Codec for Fence {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.highest.encode(sink)
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Token::decode(bytes).map(|highest| Self { highest })
-    }
-}
+crate::impl_codec!(struct Fence { highest });
 
 /// The token's lease has ended, and a later holder has used the resource. Stop using it, and
 /// acquire the lease again.

@@ -503,23 +503,4 @@ impl StateMachine for Table {
     }
 }
 
-impl Codec for Lease {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.holder.encode(sink)?;
-        self.token.encode(sink)?;
-        self.granted_at.encode(sink)?;
-        self.renewed_at.encode(sink)?;
-        self.expires_at.encode(sink)?;
-        self.duration.as_micros().encode(sink)
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(Self {
-            holder: Name::decode(bytes)?,
-            token: Token::decode(bytes)?,
-            granted_at: Stamp::decode(bytes)?,
-            renewed_at: Stamp::decode(bytes)?,
-            expires_at: Stamp::decode(bytes)?,
-            duration: u64::decode(bytes).map(Span::micros)?,
-        })
-    }
-}
+crate::impl_codec!(struct Lease { holder, token, granted_at, renewed_at, expires_at, duration });

@@ -2,7 +2,6 @@
 
 use super::Part;
 use crate::bounded::Map;
-use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::crdt::{self, Document, Progress, Wanted};
 use crate::event::{Event, Ignored};
 use crate::id::{Members, Slot};
@@ -205,26 +204,4 @@ impl Exchange {
     }
 }
 
-impl<K: Codec, T: Codec> Codec for Message<K, T> {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        match self {
-            Self::Ask { wanted, digest } => {
-                0_u8.encode(sink)?;
-                wanted.encode(sink)?;
-                digest.encode(sink)
-            }
-            Self::Part(part) => {
-                1_u8.encode(sink)?;
-                part.encode(sink)
-            }
-        }
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        match u8::decode(bytes)? {
-            0 => Ok(Self::Ask { wanted: Codec::decode(bytes)?, digest: Codec::decode(bytes)? }),
-            1 => Codec::decode(bytes).map(Self::Part),
-            _ => Err(Malformed),
-        }
-    }
-}
+crate::impl_codec!(enum Message<K, T> { 0 => Ask { wanted, digest }, 1 => Part(part) });

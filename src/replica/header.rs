@@ -1,6 +1,5 @@
 //! The header of a message between replicas.
 
-use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::raft;
 
 /// The header of a message between replicas. Entries and snapshot bytes travel beside it.
@@ -29,14 +28,4 @@ pub struct Header {
     pub bare: bool,
 }
 
-impl Codec for Header {
-    fn encode<K: Sink + ?Sized>(&self, sink: &mut K) -> Result<(), NoRoom> {
-        self.message.encode(sink)?;
-        self.early.encode(sink)?;
-        self.bare.encode(sink)
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        let message = Codec::decode(bytes)?;
-        Ok(Self { message, early: Codec::decode(bytes)?, bare: Codec::decode(bytes)? })
-    }
-}
+crate::impl_codec!(struct Header { message, early, bare });

@@ -1,7 +1,6 @@
 //! Which member an opening appoints as the leader (C25). Any choice is safe, so this file is only about progress.
 
 use super::{Charter, Command, Notes};
-use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::group::point::{HashFunction, Point};
 use crate::id::{Members, Slot};
 use crate::rules::RulesNumber;
@@ -17,16 +16,7 @@ pub(in crate::group) struct Appointment {
     pub(in crate::group) closing: Span,
 }
 
-impl Codec for Appointment {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        (self.leader, self.holders, self.closing.as_micros()).encode(sink)
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        let (leader, holders, closing) = Codec::decode(bytes)?;
-        Ok(Self { leader, holders, closing: Span::micros(closing) })
-    }
-}
+crate::impl_codec!(struct Appointment { leader, holders, closing });
 
 impl<C: Command, H: HashFunction> Charter<C, H> {
     pub(super) fn appoint(&self, base: &Point) -> Option<Appointment> {

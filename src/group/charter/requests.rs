@@ -193,27 +193,7 @@ pub struct Notes {
     pub closing: Span,
 }
 
-impl Codec for Notes {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        (self.request, self.is_idle, self.is_in_doubt).encode(sink)?;
-        (self.known, self.leader, self.unfit).encode(sink)?;
-        self.closing.as_micros().encode(sink)
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        let (request, is_idle, is_in_doubt) = Codec::decode(bytes)?;
-        let (known, leader, unfit) = Codec::decode(bytes)?;
-        Ok(Self {
-            request,
-            is_idle,
-            is_in_doubt,
-            known,
-            leader,
-            unfit,
-            closing: Span::micros(u64::decode(bytes)?),
-        })
-    }
-}
+crate::impl_codec!(struct Notes { request, is_idle, is_in_doubt, known, leader, unfit, closing });
 
 /// What a member's log holds when it leaves an epoch.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -301,34 +281,14 @@ pub enum Answer {
     AcceptedBatch,
 }
 
-impl Codec for Answer {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        match self {
-            Self::Accepted => 0_u8,
-            Self::Noted => 1,
-            Self::Full => 2,
-            Self::TooLarge => 3,
-            Self::NotAllowed => 4,
-            Self::TooManyNew => 5,
-            Self::Overtaken => 6,
-            Self::Taken => 7,
-            Self::AcceptedBatch => 8,
-        }
-        .encode(sink)
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(match u8::decode(bytes)? {
-            0 => Self::Accepted,
-            1 => Self::Noted,
-            2 => Self::Full,
-            3 => Self::TooLarge,
-            4 => Self::NotAllowed,
-            5 => Self::TooManyNew,
-            6 => Self::Overtaken,
-            7 => Self::Taken,
-            8 => Self::AcceptedBatch,
-            _ => return Err(Malformed),
-        })
-    }
-}
+crate::impl_codec!(enum Answer {
+    0 => Accepted,
+    1 => Noted,
+    2 => Full,
+    3 => TooLarge,
+    4 => NotAllowed,
+    5 => TooManyNew,
+    6 => Overtaken,
+    7 => Taken,
+    8 => AcceptedBatch,
+});

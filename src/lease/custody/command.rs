@@ -4,7 +4,6 @@
 use super::wire;
 #[cfg(doc)]
 use super::{Config, Custody};
-use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
 use crate::id::ClientId;
 use crate::lease::{self, Name, Token};
@@ -58,53 +57,13 @@ pub enum Command {
     },
 }
 
-impl Codec for Command {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        match *self {
-            Self::Lease(command) => {
-                0_u8.encode(sink)?;
-                command.encode(sink)
-            }
-            Self::Migrate { scope, to, duration } => {
-                1_u8.encode(sink)?;
-                scope.encode(sink)?;
-                to.encode(sink)?;
-                duration.as_micros().encode(sink)
-            }
-            Self::RaiseRules { to } => {
-                2_u8.encode(sink)?;
-                to.encode(sink)
-            }
-            Self::MigrateHeld { scope, token, to, duration } => {
-                3_u8.encode(sink)?;
-                scope.encode(sink)?;
-                token.encode(sink)?;
-                to.encode(sink)?;
-                duration.as_micros().encode(sink)
-            }
-            Self::List { client, holder } => (4_u8, client, holder).encode(sink),
-        }
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(match u8::decode(bytes)? {
-            0 => Self::Lease(Codec::decode(bytes)?),
-            1 => Self::Migrate {
-                scope: Name::decode(bytes)?,
-                to: Name::decode(bytes)?,
-                duration: u64::decode(bytes).map(Span::micros)?,
-            },
-            2 => Self::RaiseRules { to: Codec::decode(bytes)? },
-            3 => Self::MigrateHeld {
-                scope: Name::decode(bytes)?,
-                token: Token::decode(bytes)?,
-                to: Name::decode(bytes)?,
-                duration: u64::decode(bytes).map(Span::micros)?,
-            },
-            4 => Self::List { client: Codec::decode(bytes)?, holder: Codec::decode(bytes)? },
-            _ => return Err(Malformed),
-        })
-    }
-}
+crate::impl_codec!(enum Command {
+    0 => Lease(command),
+    1 => Migrate { scope, to, duration },
+    2 => RaiseRules { to },
+    3 => MigrateHeld { scope, token, to, duration },
+    4 => List { client, holder },
+});
 
 /// The response to a command.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -149,49 +108,13 @@ pub enum Response {
     Listed,
 }
 
-impl Codec for Response {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        match *self {
-            Self::Lease(response) => {
-                0_u8.encode(sink)?;
-                response.encode(sink)
-            }
-            Self::Migrated { token, duration, expires_at } => {
-                1_u8.encode(sink)?;
-                token.encode(sink)?;
-                duration.as_micros().encode(sink)?;
-                expires_at.encode(sink)
-            }
-            Self::Waiting { free_at } => {
-                2_u8.encode(sink)?;
-                free_at.encode(sink)
-            }
-            Self::Reserved { to, free_at } => {
-                3_u8.encode(sink)?;
-                to.encode(sink)?;
-                free_at.encode(sink)
-            }
-            Self::NotCertified => 4_u8.encode(sink),
-            Self::NotListed => 5_u8.encode(sink),
-            Self::RulesRaised => 6_u8.encode(sink),
-            Self::Listed => 7_u8.encode(sink),
-        }
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(match u8::decode(bytes)? {
-            0 => Self::Lease(Codec::decode(bytes)?),
-            1 => Self::Migrated {
-                token: Token::decode(bytes)?,
-                duration: u64::decode(bytes).map(Span::micros)?,
-                expires_at: Stamp::decode(bytes)?,
-            },
-            2 => Self::Waiting { free_at: Stamp::decode(bytes)? },
-            3 => Self::Reserved { to: Name::decode(bytes)?, free_at: Stamp::decode(bytes)? },
-            4 => Self::NotCertified,
-            5 => Self::NotListed,
-            6 => Self::RulesRaised,
-            7 => Self::Listed,
-            _ => return Err(Malformed),
-        })
-    }
-}
+crate::impl_codec!(enum Response {
+    0 => Lease(response),
+    1 => Migrated { token, duration, expires_at },
+    2 => Waiting { free_at },
+    3 => Reserved { to, free_at },
+    4 => NotCertified,
+    5 => NotListed,
+    6 => RulesRaised,
+    7 => Listed,
+});

@@ -1,7 +1,6 @@
 //! How a lease passes from one holder to another.
 
 use super::{Custody, Response};
-use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Index};
 use crate::lease::{self, Change, Lease, Name, Token};
@@ -43,28 +42,7 @@ impl Progress {
     }
 }
 
-impl Codec for Progress {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        match *self {
-            Self::Waiting { to, duration } => {
-                0_u8.encode(sink)?;
-                to.encode(sink)?;
-                duration.as_micros().encode(sink)
-            }
-            Self::Unclaimed => 1_u8.encode(sink),
-        }
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(match u8::decode(bytes)? {
-            0 => Self::Waiting {
-                to: Name::decode(bytes)?,
-                duration: u64::decode(bytes).map(Span::micros)?,
-            },
-            1 => Self::Unclaimed,
-            _ => return Err(Malformed),
-        })
-    }
-}
+crate::impl_codec!(enum Progress { 0 => Waiting { to, duration }, 1 => Unclaimed });
 
 impl Custody {
     /// The migrations that wait until the present lease has run out, in the order of their scopes.

@@ -1,7 +1,6 @@
 //! What a critical command has promised about a lease. A lying leader can forge normal commands, so these must not undo it.
 
 use super::{Custody, Progress};
-use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
 use crate::id::ClientId;
 use crate::lease::{Command, Lease, Name, Response, Token};
@@ -93,20 +92,4 @@ impl Custody {
     }
 }
 
-impl Codec for Promise {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.token.encode(sink)?;
-        self.until.encode(sink)?;
-        self.client.encode(sink)?;
-        self.is_claimable.encode(sink)
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(Self {
-            token: Token::decode(bytes)?,
-            until: Stamp::decode(bytes)?,
-            client: Option::decode(bytes)?,
-            is_claimable: bool::decode(bytes)?,
-        })
-    }
-}
+crate::impl_codec!(struct Promise { token, until, client, is_claimable });

@@ -1,6 +1,5 @@
 //! The record of a node, and the order of records.
 
-use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::id::{Incarnation, NodeId};
 use crate::membership::Address;
 use core::cmp::Ordering;
@@ -41,6 +40,8 @@ pub struct Record {
     pub address: Address,
 }
 
+crate::impl_codec!(struct Record { incarnation, state, address });
+
 impl Record {
     /// Merges two records: the higher incarnation counts, and in the same incarnation the later
     /// state (SWIM, section 4.2). So a report about an earlier incarnation than the known one has
@@ -68,30 +69,9 @@ pub struct Update {
     pub record: Record,
 }
 
-impl Codec for State {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        (*self as u8).encode(sink)
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        let code = usize::from(u8::decode(bytes)?);
-        let states = [Self::Alive, Self::Suspect, Self::Down, Self::Left];
-        states.get(code).copied().ok_or(Malformed)
-    }
-}
+crate::impl_codec!(enum State { 0 => Alive, 1 => Suspect, 2 => Down, 3 => Left });
 
-impl Codec for Update {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.node.encode(sink)?;
-        self.record.incarnation.encode(sink)?;
-        self.record.state.encode(sink)?;
-        self.record.address.encode(sink)
-    }
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        let (node, incarnation) = (Codec::decode(bytes)?, Codec::decode(bytes)?);
-        let (state, address) = (Codec::decode(bytes)?, Codec::decode(bytes)?);
-        Ok(Self { node, record: Record { incarnation, state, address } })
-    }
-}
+crate::impl_codec!(struct Update { node, record });
 
 #[cfg(test)]
 mod tests {

@@ -295,53 +295,13 @@ impl Roster {
     }
 }
 
-impl Codec for MemberId {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.node.encode(sink)?;
-        self.incarnation.encode(sink)
-    }
+crate::impl_codec!(struct MemberId { node, incarnation });
 
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(Self { node: NodeId::decode(bytes)?, incarnation: Incarnation::decode(bytes)? })
-    }
-}
-
-impl Codec for Command {
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        match *self {
-            Self::Admit { life, address, slot, replaces } => {
-                0_u8.encode(sink)?;
-                life.encode(sink)?;
-                address.encode(sink)?;
-                slot.encode(sink)?;
-                replaces.encode(sink)
-            }
-            Self::Dismiss(life) => {
-                1_u8.encode(sink)?;
-                life.encode(sink)
-            }
-            Self::Vacate { slot, since } => {
-                2_u8.encode(sink)?;
-                slot.encode(sink)?;
-                since.encode(sink)
-            }
-        }
-    }
-
-    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Ok(match u8::decode(bytes)? {
-            0 => Self::Admit {
-                life: MemberId::decode(bytes)?,
-                address: Address::decode(bytes)?,
-                slot: Slot::decode(bytes)?,
-                replaces: Option::decode(bytes)?,
-            },
-            1 => Self::Dismiss(MemberId::decode(bytes)?),
-            2 => Self::Vacate { slot: Slot::decode(bytes)?, since: Index::decode(bytes)? },
-            _ => return Err(Malformed),
-        })
-    }
-}
+crate::impl_codec!(enum Command {
+    0 => Admit { life, address, slot, replaces },
+    1 => Dismiss(life),
+    2 => Vacate { slot, since },
+});
 
 impl Codec for Roster {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
