@@ -8,6 +8,10 @@
 mod collections;
 mod declare;
 mod lists;
+#[cfg(feature = "serde")]
+pub(crate) mod serde_bytes;
+
+pub(crate) use declare::serde_as_bytes;
 
 /// Receives encoded bytes in order. After a sink has failed, it is not used again.
 pub trait Sink {

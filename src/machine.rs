@@ -1,5 +1,8 @@
 //! The [`Machine`] trait: how a host drives a protocol.
 
+#[cfg(feature = "alloc")]
+pub(crate) mod owned;
+
 use crate::event::Event;
 use crate::hlc;
 use crate::id::Slot;

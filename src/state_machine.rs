@@ -17,6 +17,7 @@ use core::hash::Hash;
 /// }
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 pub struct Position {
     /// The entry's identity. Its index rises by one with every entry and never repeats.
@@ -24,6 +25,8 @@ pub struct Position {
     /// The leader's clock when it appended the entry. It rises with every entry.
     pub stamp: Stamp,
 }
+
+crate::impl_codec!(struct Position { entry, stamp });
 
 impl Position {
     /// The term of commands that have no place in the log.

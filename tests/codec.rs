@@ -118,3 +118,44 @@ mod collections {
         assert_eq!(decode_all::<BTreeMap<Large, Large>>(&bytes), Err(Malformed));
     }
 }
+
+#[test]
+fn the_length_of_a_bounded_list_has_one_encoding() {
+    let decoded =
+        |head: &[u8], count| decode_all::<List<u8, 256>>(&[head, &vec![7; count]].concat());
+    for (head, count) in
+        [(&[0][..], 0), (&[254], 254), (&[255, 255, 0, 0, 0], 255), (&[255, 0, 1, 0, 0], 256)]
+    {
+        let list = decoded(head, count).unwrap();
+        assert_eq!(list[..], vec![7; count]);
+        assert_eq!(encoded(&list)[..], [head, &list].concat());
+    }
+    assert_eq!(decoded(&[255, 0, 0, 0, 0], 0), Err(Malformed));
+    assert_eq!(decoded(&[255, 254, 0, 0, 0], 254), Err(Malformed));
+    assert_eq!(decoded(&[255, 1, 1, 0, 0], 257), Err(Malformed), "beyond the capacity");
+    assert_eq!(decoded(&[255; 5], 0), Err(Malformed));
+    assert_eq!(decoded(&[3], 2), Err(Malformed));
+}
+
+#[test]
+fn a_declared_encoding_has_the_numbers_and_the_order_of_its_declaration() {
+    #[derive(PartialEq, Debug)]
+    struct Pair<T>(T, [u8; 2]);
+    quorate::impl_codec!(struct Pair<T>(first, second));
+    #[derive(PartialEq, Debug)]
+    enum Command {
+        Clear,
+        Set(Pair<u16>),
+        Move { sink: u8, bytes: bool },
+    }
+    quorate::impl_codec!(enum Command { 255 => Clear, 0 => Set(pair), 7 => Move { bytes, sink } });
+
+    let all =
+        [Command::Clear, Command::Set(Pair(1, [2, 3])), Command::Move { sink: 9, bytes: true }];
+    let bytes = [255, 0, 1, 0, 2, 3, 7, 1, 9];
+    assert_eq!(encoded(&all)[..], bytes);
+    assert_eq!(decode_all(&bytes), Ok(all));
+    for wrong in [&[][..], &[1], &[0, 1, 0, 2], &[7, 2, 9]] {
+        assert_eq!(decode_all::<Command>(wrong), Err(Malformed));
+    }
+}

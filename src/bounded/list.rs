@@ -168,6 +168,13 @@ impl core::fmt::Display for Overflow {
 
 impl core::error::Error for Overflow {}
 
+#[cfg(feature = "arbitrary")]
+impl<'a, T: arbitrary::Arbitrary<'a>, const N: usize> arbitrary::Arbitrary<'a> for List<T, N> {
+    fn arbitrary(from: &mut arbitrary::Unstructured<'a>) -> arbitrary::Result<Self> {
+        Ok(Self::first_of(from.arbitrary_iter()?.take(N).map_while(Result::ok)))
+    }
+}
+
 impl<T, const N: usize> Default for List<T, N> {
     fn default() -> Self {
         Self::new()

@@ -44,6 +44,7 @@ pub struct Config {
 /// What a request does.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 pub enum Kind {
     /// Changes the state, exactly once.
     Command,
@@ -53,8 +54,12 @@ pub enum Kind {
     StaleRead,
 }
 
+crate::impl_codec!(enum Kind { 0 => Command, 1 => Read, 2 => StaleRead });
+
 /// A member's answer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 pub struct Answer<R> {
     /// The log position at which the request was executed. For a stale read: the last position that
     /// the state includes.
@@ -63,8 +68,11 @@ pub struct Answer<R> {
     pub answer: R,
 }
 
+crate::impl_codec!(struct Answer<R> { at, answer });
+
 /// An input from the host.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 pub enum Input<W, R> {
     /// The [deadline](Machine::deadline) has passed. Early and late ticks do no harm.
     Tick,

@@ -24,6 +24,12 @@ pub enum What {
     Query,
 }
 
+crate::impl_codec!(enum What {
+    0 => Open { client },
+    1 => Command { client, sequence },
+    2 => Query,
+});
+
 /// A node's answer to one attempt at a request.
 ///
 /// `NotLeader`, `Busy`, `NoSession` and `Rejected` are refusals: *this attempt has no effect and
@@ -54,3 +60,14 @@ pub enum Reply<R> {
     /// effect.
     Unknown,
 }
+
+crate::impl_codec!(enum Reply<R> {
+    0 => Opened,
+    1 => Done(response),
+    2 => Superseded,
+    3 => NoSession,
+    4 => NotLeader { leader },
+    5 => Busy,
+    6 => Rejected,
+    7 => Unknown,
+});

@@ -28,8 +28,12 @@
 
 pub mod broadcast;
 mod message;
+#[cfg(feature = "alloc")]
+mod owned;
 
 pub use message::{Reply, What};
+#[cfg(feature = "alloc")]
+pub use owned::OwnedInput;
 
 use crate::event::{Event, Ignored};
 use crate::id::{ClientId, Members, Slot};

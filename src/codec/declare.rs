@@ -66,3 +66,29 @@ macro_rules! impl_codec {
         }
     };
 }
+
+/// With serde, the type is its encoding as one string of bytes, so that it is validated in one place.
+macro_rules! serde_as_bytes {
+    ($name:ident $(<$($of:ident $(: $bound:ident)?),+>)?) => {
+        #[cfg(feature = "serde")]
+        impl<$($($of $(: $bound)?),+)?> serde::Serialize for $name<$($($of),+)?>
+        where
+            Self: $crate::codec::Codec,
+        {
+            fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+                $crate::codec::serde_bytes::serialize(self, to)
+            }
+        }
+
+        #[cfg(feature = "serde")]
+        impl<'de, $($($of $(: $bound)?),+)?> serde::Deserialize<'de> for $name<$($($of),+)?>
+        where
+            Self: $crate::codec::Codec,
+        {
+            fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+                $crate::codec::serde_bytes::deserialize(from)
+            }
+        }
+    };
+}
+pub(crate) use serde_as_bytes;

@@ -29,6 +29,8 @@ mod input;
 pub(crate) mod member;
 mod outbox;
 mod output;
+#[cfg(feature = "alloc")]
+mod owned;
 mod payloads;
 mod propose;
 mod request;
@@ -41,6 +43,8 @@ mod tests;
 
 pub use input::Input;
 pub use output::Output;
+#[cfg(feature = "alloc")]
+pub use owned::OwnedInput;
 pub use request::{Batch, Request, Work};
 pub use session::Answer;
 

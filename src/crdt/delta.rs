@@ -158,48 +158,4 @@ impl<K: Codec, T: Codec> Codec for Delta<K, T> {
     }
 }
 
-/// With serde, a part is its encoding as one string of bytes.
-#[cfg(all(feature = "serde", feature = "alloc"))]
-mod bytes {
-    use super::{Codec, Delta};
-    use crate::codec::decode_all;
-    use alloc::vec::Vec;
-    use core::fmt;
-    use core::marker::PhantomData;
-    use serde::de::{Deserialize, Deserializer, Error, SeqAccess, Visitor};
-    use serde::ser::{Serialize, Serializer};
-
-    impl<K: Codec, T: Codec> Serialize for Delta<K, T> {
-        fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-            let mut bytes = Vec::new();
-            self.encode(&mut bytes).map_err(|_| serde::ser::Error::custom("too large"))?;
-            to.serialize_bytes(&bytes)
-        }
-    }
-
-    impl<'de, K: Codec, T: Codec> Deserialize<'de> for Delta<K, T> {
-        fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-            from.deserialize_bytes(Encoded(PhantomData))
-        }
-    }
-
-    struct Encoded<K, T>(PhantomData<(K, T)>);
-
-    impl<'de, K: Codec, T: Codec> Visitor<'de> for Encoded<K, T> {
-        type Value = Delta<K, T>;
-        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("the encoding of a part of a document")
-        }
-        fn visit_bytes<E: Error>(self, bytes: &[u8]) -> Result<Self::Value, E> {
-            decode_all(bytes).map_err(|_| E::custom("no part of a document"))
-        }
-        // Formats for people write bytes as a list of numbers.
-        fn visit_seq<A: SeqAccess<'de>>(self, mut from: A) -> Result<Self::Value, A::Error> {
-            let mut bytes = Vec::new();
-            while let Some(byte) = from.next_element()? {
-                bytes.push(byte);
-            }
-            self.visit_bytes(&bytes)
-        }
-    }
-}
+crate::codec::serde_as_bytes!(Delta<K, T>);

@@ -18,6 +18,7 @@ use crate::state_machine::Position;
 /// [keeps them apart](crate::group::degraded::Output::Keep).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 pub struct Actor(pub(super) u64);
 
 impl Actor {

@@ -3,6 +3,8 @@
 
 use super::compact::{NEW_FORM, is_new_form};
 use super::{Document, Dot, Value, VersionVector};
+#[cfg(feature = "serde")]
+use super::{Part, Wanted};
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
 use crate::limits::{HELD, PART, VALUES};
@@ -70,5 +72,10 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Codec for Document<K, T> {
         if is_sound { Ok(document) } else { Err(Malformed) }
     }
 }
+
+crate::codec::serde_as_bytes!(Document<K: Ord, T>);
+crate::codec::serde_as_bytes!(Part<K, T>);
+crate::codec::serde_as_bytes!(Wanted);
+crate::codec::serde_as_bytes!(VersionVector);
 
 const _: () = assert!(PART <= VALUES);

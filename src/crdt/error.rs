@@ -5,6 +5,7 @@ use core::fmt;
 /// Why a document refuses a change. The document is as it was.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 #[non_exhaustive]
 pub enum Error {
     /// Earlier changes are missing: some of the same actor, or one whose value is removed. Join those first.

@@ -26,6 +26,7 @@ pub struct Wanted {
 
 /// How far a whole document was sent, before rules 3.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 pub struct Progress {
     pub(super) upto: Dot,
     /// The digest of what the sender had forgotten when the first part was sent. If that has changed, the sender may have

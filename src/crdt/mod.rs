@@ -52,6 +52,8 @@ mod dot;
 mod encoding;
 mod error;
 mod former;
+#[cfg(feature = "arbitrary")]
+mod fuzzing;
 mod history;
 mod join;
 mod missing;

@@ -6,6 +6,7 @@ use crate::hlc::Stamp;
 /// What stands at a place of a document.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 #[non_exhaustive]
 pub enum Value<T> {
     /// One actor's share of a counter, before rules 3.

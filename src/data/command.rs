@@ -9,6 +9,7 @@ use crate::rules::RulesNumber;
 /// A change of the data.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 #[non_exhaustive]
 #[allow(clippy::large_enum_variant, reason = "without an allocator, a part must be inline")]
 pub enum Command {
@@ -69,6 +70,7 @@ pub enum Command {
 /// The response to a [`Command`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 #[non_exhaustive]
 pub enum Response {
     /// The counter after the change.

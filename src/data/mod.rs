@@ -21,6 +21,7 @@ use crate::state_machine::{Position, StateMachine};
 
 /// Where a value stands.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 pub struct Place {
     name: Name,
     field: Field,
@@ -28,6 +29,7 @@ pub struct Place {
 
 /// What it belongs to.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 enum Field {
     Counter,
     Text,

@@ -22,6 +22,13 @@ impl fmt::Display for TooLong {
 
 impl core::error::Error for TooLong {}
 
+#[cfg(feature = "arbitrary")]
+impl<'a> arbitrary::Arbitrary<'a> for Text {
+    fn arbitrary(from: &mut arbitrary::Unstructured<'a>) -> arbitrary::Result<Self> {
+        Ok(Self::new(from.arbitrary()?).unwrap_or_default())
+    }
+}
+
 impl Text {
     /// A text.
     ///

@@ -25,6 +25,7 @@ pub type Offer<C> = List<Listing<C>, OFFERED>;
 /// What a client is to be.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 #[non_exhaustive]
 pub struct Listing<C> {
     /// The client. Its number is below 2^32. Zero ends the first list of a group.

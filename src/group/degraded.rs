@@ -28,8 +28,12 @@
 mod copy;
 mod interface;
 mod merger;
+#[cfg(feature = "alloc")]
+mod owned;
 
 pub use interface::{Config, Happened, Input, Output, Present};
+#[cfg(feature = "alloc")]
+pub use owned::OwnedInput;
 
 use super::Mergeable;
 use crate::bounded::{List, Map};

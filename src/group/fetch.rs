@@ -29,6 +29,7 @@ const LONGEST_TURN: u64 = 256;
 /// A request for the entries up to the end of an opening.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 #[non_exhaustive]
 pub struct Fetch {
     /// The epoch of the opening.
@@ -40,6 +41,7 @@ pub struct Fetch {
 /// Which entries an answer to a [`Fetch`] contains. All are of one term.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 #[non_exhaustive]
 pub struct Segment {
     /// The epoch of the opening.

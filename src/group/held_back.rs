@@ -29,6 +29,8 @@ const FRESH: Span = Span::secs(10);
 /// }
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 pub struct HeldBack {
     /// The sender's epoch. The next opening may move its time.
     pub(super) epoch: u32,
@@ -40,6 +42,8 @@ pub struct HeldBack {
 
 /// Why a member sends a word.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 pub(super) enum Reason {
     /// It holds the time back.
     Notice,

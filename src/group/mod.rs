@@ -80,6 +80,8 @@ mod leader;
 mod opening;
 mod outbox;
 mod output;
+#[cfg(feature = "alloc")]
+mod owned;
 mod point;
 mod progress;
 mod proposals;
@@ -101,6 +103,8 @@ pub use held_back::HeldBack;
 pub use input::Input;
 pub use opening::{COMMANDS, Checkpoint, Critical, OPERATOR, Opening, client_of, lister_of};
 pub use output::Output;
+#[cfg(feature = "alloc")]
+pub use owned::OwnedInput;
 pub use point::{HashFunction, Point};
 pub use reading::CertifiedState;
 pub use seats::{Seat, Seats};

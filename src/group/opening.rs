@@ -56,6 +56,8 @@ pub(super) const fn is_listable(client: ClientId) -> bool {
 
 /// A critical command that PBFT has ordered.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 #[non_exhaustive]
 pub struct Critical<C> {
     /// The client that signed it.
@@ -70,6 +72,8 @@ crate::impl_codec!(struct Critical<C> { client, sequence, command });
 
 /// How an epoch begins: the log up to the base, then a no-op entry and critical commands.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 #[non_exhaustive]
 pub struct Opening<C> {
     /// The epoch.
@@ -157,6 +161,7 @@ impl<C: Codec> Codec for Opening<C> {
 /// A state that members have certified: `f + 1` of them had the same.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 #[non_exhaustive]
 pub struct Checkpoint {
     /// The last entry of the log that the state contains.

@@ -29,6 +29,7 @@ pub(super) fn digest_of<H: HashFunction>(bytes: &[u8]) -> Digest {
 /// A point of the log: an entry, with a digest of the log up to it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 #[non_exhaustive]
 pub struct Point {
     /// The entry.

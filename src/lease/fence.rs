@@ -51,6 +51,7 @@ crate::impl_codec!(struct Token(index));
 /// it together with the resource.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 pub struct Fence {
     highest: Token,
 }

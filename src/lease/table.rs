@@ -73,6 +73,7 @@ impl Config {
 /// The lease of a scope.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 pub struct Lease {
     /// The holder.
     pub holder: Name,

@@ -43,12 +43,16 @@ mod groups;
 mod large;
 mod lifecycle;
 mod message;
+#[cfg(feature = "alloc")]
+mod owned;
 mod peers;
 mod suspicion;
 mod timers;
 mod turns;
 
 pub use message::{Config, Input, Output};
+#[cfg(feature = "alloc")]
+pub use owned::OwnedInput;
 pub use turns::Turns;
 
 use crate::event::{Event, Ignored};

@@ -5,6 +5,8 @@ use crate::id::{Slot, View};
 
 /// Evidence that a member is faulty. Together with the two signatures it is a proof.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 pub enum Evidence {
     /// The member voted twice in one phase, at one position, in one view, for different values.
     Votes {
@@ -40,6 +42,13 @@ pub enum Evidence {
         view: View,
     },
 }
+
+crate::impl_codec!(enum Evidence {
+    0 => Votes { by, first, second },
+    1 => Checkpoints { by, first, second },
+    2 => ViewChanges { by, view },
+    3 => NewViews { by, view },
+});
 
 impl Evidence {
     /// The faulty member.

@@ -117,6 +117,7 @@ pub type Claims = List<Prepared, SLOTS>;
 /// proof of. A member makes one when it leaves a view, and never a second one for the same view.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 pub struct ViewChange {
     /// The view that the sender wants to enter.
     pub view: View,

@@ -58,6 +58,8 @@ mod message;
 mod new_view;
 mod ordering;
 mod output;
+#[cfg(feature = "alloc")]
+mod owned;
 mod payloads;
 mod requests;
 mod stamps;
@@ -78,6 +80,8 @@ pub use message::{
 };
 pub use new_view::{Beginning, select};
 pub use output::Output;
+#[cfg(feature = "alloc")]
+pub use owned::OwnedInput;
 pub(crate) use stamps::{Known, MOST_STAMPS};
 pub use statement::{CLIENT, Scope, Statement};
 

@@ -14,6 +14,8 @@ use crate::id::{ClientId, Digest, GroupId, Slot, View};
 /// What every signature is bound to. A signature is not valid in another group, with another
 /// configuration, or in another epoch.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 pub struct Scope {
     /// The group.
     pub group: GroupId,

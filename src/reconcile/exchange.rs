@@ -40,6 +40,9 @@ impl Default for Config {
 
 /// A message between two replicas.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
+#[cfg_attr(feature = "arbitrary", arbitrary(bound = "K: Part + arbitrary::Arbitrary<'arbitrary>"))]
+#[cfg_attr(feature = "arbitrary", arbitrary(bound = "T: Part + arbitrary::Arbitrary<'arbitrary>"))]
 #[non_exhaustive]
 #[allow(clippy::large_enum_variant, reason = "without an allocator, a part must be inline")]
 pub enum Message<K, T> {
@@ -205,3 +208,4 @@ impl Exchange {
 }
 
 crate::impl_codec!(enum Message<K, T> { 0 => Ask { wanted, digest }, 1 => Part(part) });
+crate::codec::serde_as_bytes!(Message<K, T>);

@@ -21,8 +21,12 @@
 
 mod durability;
 mod exchange;
+#[cfg(feature = "alloc")]
+mod owned;
 
 pub use exchange::{Config, Exchange, Message, Output};
+#[cfg(feature = "alloc")]
+pub use owned::OwnedInput;
 
 use crate::codec::Codec;
 use crate::crdt::{Delta, Document, Error};

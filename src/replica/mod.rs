@@ -43,6 +43,8 @@ mod log_bytes;
 mod members;
 mod output;
 #[cfg(feature = "alloc")]
+mod owned;
+#[cfg(feature = "alloc")]
 mod packet;
 mod propose;
 mod raft_outbox;
@@ -62,6 +64,8 @@ pub use input::Input;
 #[cfg(feature = "alloc")]
 pub use large::{Encoded, Frozen};
 pub use output::Output;
+#[cfg(feature = "alloc")]
+pub use owned::OwnedInput;
 #[cfg(feature = "alloc")]
 pub use packet::Packet;
 pub use recovery::RecoverError;

@@ -8,6 +8,8 @@ use alloc::vec::Vec;
 /// A message with its entries and bytes, for hosts that pass messages on in memory or queue them. Hosts that
 /// encode messages at once need no copy: they use [`Replica::entries_of`] and [`Replica::chunk_of`].
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 #[non_exhaustive]
 pub struct Packet<C> {
     /// The sender.
@@ -19,6 +21,8 @@ pub struct Packet<C> {
     /// The bytes of a part of a snapshot.
     pub chunk: Vec<u8>,
 }
+
+crate::impl_codec!(struct Packet<C> { from, header, entries, chunk });
 
 impl<C> Packet<C> {
     /// The input for a replica that receives this message.

@@ -9,6 +9,12 @@
 //! an empty snapshot. When a leader sends it a snapshot, it keeps only the first bytes, which contain the
 //! configuration.
 
+#[cfg(feature = "alloc")]
+mod owned;
+
+#[cfg(feature = "alloc")]
+pub use owned::OwnedInput;
+
 use super::snapshot::{HEAD, configuration_of};
 use super::{Header, Output};
 use crate::bounded::List;

@@ -24,6 +24,7 @@ pub(in crate::group) const NAMED: usize = REQUESTS / 32;
 /// A request to the charter.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 #[non_exhaustive]
 #[allow(clippy::large_enum_variant, reason = "without an allocator, a report must be inline")]
 pub enum Decree<C> {
@@ -174,6 +175,7 @@ impl<C> Decree<C> {
 /// What a member adds to its [`Report`] with rules 7.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 #[non_exhaustive]
 pub struct Notes {
     /// As in [`Decree::EarlyReport`].
@@ -198,6 +200,7 @@ crate::impl_codec!(struct Notes { request, is_idle, is_in_doubt, known, leader, 
 /// What a member's log holds when it leaves an epoch.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 #[non_exhaustive]
 pub struct Report {
     /// The epoch.
@@ -255,6 +258,7 @@ impl Codec for Report {
 /// The answer to a request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
 #[non_exhaustive]
 pub enum Answer {
     /// The critical command stands at the beginning of a coming epoch. Its response is in the replicas once they

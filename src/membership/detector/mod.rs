@@ -53,10 +53,14 @@
 
 mod config;
 mod message;
+#[cfg(feature = "alloc")]
+mod owned;
 mod peer;
 
 pub use config::{Config, ConfigError};
 pub use message::{Input, Message, Output, Verdict};
+#[cfg(feature = "alloc")]
+pub use owned::OwnedInput;
 
 use crate::bounded::List;
 use crate::event::{Event, Ignored};

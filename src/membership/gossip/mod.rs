@@ -57,6 +57,8 @@ mod dissemination;
 mod join;
 mod members;
 mod message;
+#[cfg(feature = "alloc")]
+mod owned;
 mod probe;
 mod receive;
 mod record;
@@ -64,6 +66,8 @@ mod updates;
 
 pub use config::Config;
 pub use message::{Input, Kind, Message, Output, Updates};
+#[cfg(feature = "alloc")]
+pub use owned::OwnedInput;
 pub use record::{Record, State, Update};
 
 use crate::bounded::{List, Map};

@@ -57,10 +57,14 @@
 
 mod backlog;
 mod commands;
+#[cfg(feature = "alloc")]
+mod owned;
 mod sessions;
 
 pub use backlog::Backlog;
 pub use commands::Commands;
+#[cfg(feature = "alloc")]
+pub use owned::OwnedInput;
 pub use sessions::Sessions;
 
 use super::{Body, Replica};
