@@ -10,7 +10,7 @@
 //! | variable | changes | from, to |
 //! |---|---|---|
 //! | `QUORATE_MEMBERS` | [`Limits::members`] | 1 to 32 |
-//! | `QUORATE_ENTRIES` | [`Limits::entries`]; the batch and the window are at most as large. A [`Group`](crate::group::Group) needs 49 | 16 to 65,536 |
+//! | `QUORATE_ENTRIES` | [`Limits::entries`]; the batch and the window are at most as large. A [`Group`](crate::group::Group) [needs](Limits::entries_for_group) 56 | 16 to 65,536 |
 //! | `QUORATE_SESSIONS` | [`Limits::sessions`] | 1 to 4,096 |
 //! | `QUORATE_LEASES` | [`Limits::leases`] and [`Limits::lease_events`] | 1 to 16,384 |
 //! | `QUORATE_SNAPSHOT` | [`Limits::snapshot`], in bytes; a replica holds two | what a full table of leases needs, to 1,048,576 |

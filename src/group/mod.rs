@@ -166,6 +166,8 @@ pub enum ConfigError {
     StateTooLarge,
     /// Members of an idle group must go on checking their leader: leave `rests` off, or use [`Group::quiescing`].
     Quiesces,
+    /// The log has no room for a normal command. See [`Limits::entries_for_group`](crate::limits::Limits::entries_for_group).
+    LogTooShort,
 }
 
 impl fmt::Display for ConfigError {
@@ -179,6 +181,10 @@ impl fmt::Display for ConfigError {
             }
             Self::Quiesces => {
                 "members that quiesce do not notice that their leader lies; set `rests` to false"
+            }
+            Self::LogTooShort => {
+                "the log has no room for commands; set `runs` to at least 16, and then `entries` to at least \
+                 `Limits::entries_for_group()`"
             }
             Self::StateTooLarge => "the first state is larger than the limit for snapshots",
         })
@@ -243,6 +249,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         }
         if config.clock_drift.is_some() {
             return Err(ConfigError::LeaderLeases);
+        }
+        if room::is_too_short(&config.limits) {
+            return Err(ConfigError::LogTooShort);
         }
         let (members, me) = (config.voters, config.me);
         let mut founded = List::new();

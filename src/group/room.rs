@@ -2,8 +2,39 @@
 
 use super::{Command, Group, HashFunction};
 use crate::id::Index;
+use crate::limits::Limits;
 use crate::raft::RESERVED;
 use crate::state_machine::StateMachine;
+
+/// The entries that no leader may use: those for openings, and one that Raft keeps free for each run.
+const fn reserved(limits: &Limits) -> usize {
+    limits.runs.saturating_add(limits.batch.saturating_mul(RESERVED))
+}
+
+/// Whether no leader can ever accept a command: its no-op entry fills the log, or half of its window is no entry.
+pub(super) const fn is_too_short(limits: &Limits) -> bool {
+    limits.entries.saturating_sub(reserved(limits)) < 2
+        || limits.runs.saturating_sub(RESERVED) < 2
+        || limits.entries < 16
+}
+
+impl Limits {
+    /// The least [`entries`](Self::entries) to give a [`Group`] with these other limits: `runs + 4 * batch + 8`, and at least 48.
+    /// It also needs 16 [`runs`](Self::runs). A longer log is faster, because an epoch ends when half of the usable entries are used.
+    ///
+    /// With less, epochs may end before a normal command is committed, and even while the group is idle. [`Group::new`] refuses
+    /// only limits that rule out every such command: fewer than 16 or than `runs + 4 * batch + 2` entries, or fewer than 6 runs.
+    ///
+    /// ```
+    /// assert_eq!(quorate::limits::BOARD.entries_for_group(), 56);
+    /// ```
+    #[must_use]
+    pub const fn entries_for_group(&self) -> usize {
+        let least = reserved(&self.within()).saturating_add(8);
+        // With a smaller window, each new leader counts as many that have failed.
+        if least < 48 { 48 } else { least }
+    }
+}
 
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Whether one part in `parts` of the log is used that Raft may use. The rest is for openings: without room for the
@@ -18,9 +49,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// The index at which so much of the log's entries is used.
     pub(super) fn part_of_log(&self, parts: usize) -> Index {
         let (log, limits) = (self.replica.raft().log(), &self.replica.raft().config().limits);
-        // Raft keeps one entry free for each run.
-        let reserved = limits.runs.saturating_add(limits.batch.saturating_mul(RESERVED));
-        let all = limits.entries.saturating_sub(reserved);
+        let all = limits.entries.saturating_sub(reserved(limits));
         log.start().index.plus(all.checked_div(parts).unwrap_or(all) as u64)
     }
 

@@ -1,13 +1,13 @@
 //! The room in the log: for openings, and for the entries that a report must show.
 
 use super::states::{ANN, BOB, Size, acquire, custody, is_granted, name};
-use super::world::{LIAR, Packet, SMALL, World};
-use quorate::group::Group;
-use quorate::id::ClientId;
+use super::world::{LIAR, Packet, SMALL, Sip, World};
+use quorate::group::{ConfigError, Group};
+use quorate::id::{ClientId, Members, Slot};
 use quorate::lease::Custody;
 use quorate::limits::Limits;
-use quorate::raft::Message;
-use quorate::replica::{Body, Header, Outcome};
+use quorate::raft::{self, Message};
+use quorate::replica::{Body, Config, Header, Outcome, Replica};
 
 /// Without an opening no state is certified, and no log is shortened.
 #[test]
@@ -109,4 +109,44 @@ fn a_state_that_a_normal_command_has_made_smaller_does_not_stop_normal_commands(
     }
     world.run(5_000);
     assert!(is_answered(&mut world), "epoch {}", world.charter.opening().epoch);
+}
+
+fn refusal(limits: Limits) -> Option<ConfigError> {
+    let raft = raft::Config { limits, ..raft::Config::lan(Slot::new(0), Members::first(4), 1) };
+    let (clock, roster) = Default::default();
+    let replica = Replica::new(Config { raft, clock, roster }, Size::default()).unwrap();
+    Group::<_, Sip>::new(replica).err()
+}
+
+#[test]
+fn a_log_without_room_for_commands_is_refused_with_advice_that_works() {
+    for (entries, runs, batch) in
+        [(4_096, 1_024, 1_024), (16, 16, 8), (49, 16, 8), (256, 5, 8), (15, 6, 2)]
+    {
+        let mut limits = Limits { entries, runs, batch, ..SMALL };
+        assert_eq!(refusal(limits), Some(ConfigError::LogTooShort), "{limits:?}");
+        limits.runs = runs.max(16);
+        limits.entries = limits.entries_for_group();
+        let mut world = World::new(limits, Size::default);
+        assert_eq!(world.charter.opening().epoch, 0, "an idle group keeps its epoch");
+        world.delay = 3;
+        let mut is_done = |_| {
+            world.submit(1);
+            world.run(200);
+            world.groups[0].replica().outcome(ClientId::new(100), world.sequence)
+                == Outcome::Done(&1)
+        };
+        // A client repeats a command that is refused between two epochs.
+        for nth in 0..60 {
+            assert!((0..5).any(&mut is_done), "command {nth} with {limits:?}");
+        }
+    }
+}
+
+#[test]
+fn a_short_log_that_has_room_for_a_command_is_accepted() {
+    for (entries, runs, batch) in [(26, 16, 2), (16, 8, 1), (256, 6, 8)] {
+        assert_eq!(refusal(Limits { entries, runs, batch, ..SMALL }), None);
+    }
+    assert!(refusal(Limits { entries: 15, runs: 8, batch: 1, ..SMALL }).is_some());
 }
