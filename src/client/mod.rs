@@ -23,8 +23,15 @@
 //! 5. Between two backoff pauses, at most as many attempts fail as there are nodes, whatever the
 //!    nodes answer.
 //!
-//! The hosts must guarantee two things: each attempt is delivered at most once (with datagrams, the
-//! receiver must drop duplicates), and a refusal is certain, as [`Reply`] demands.
+//! # What the host must do
+//!
+//! | duty | otherwise |
+//! |---|---|
+//! | Draw a new [`Config::client`] at each start. | A command gets an earlier one's answer, and has no effect. |
+//! | Deliver each attempt at most once. With datagrams, the receiver drops duplicates. | A command takes effect twice, or although it was refused. |
+//! | At a node, refuse only when that is certain, as [`Reply`] demands. | The same. |
+//! | Authenticate each answer. | Anybody can forge an outcome. |
+//! | Tick at the [deadline](crate::Machine::deadline), which each step can move. | A request whose attempt is lost never ends. |
 
 pub mod broadcast;
 mod message;

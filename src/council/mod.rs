@@ -23,6 +23,20 @@
 //!   `Council::execute`.
 //! - A council ends at the position at which its state names other members. Its last checkpoint is the
 //!   [`pbft::Config::floor`] of the next council. See [`Council::has_ended`].
+//!
+//! # What the host must do
+//!
+//! The duties of [PBFT](crate::pbft#what-the-host-must-do) for signatures, disks and ticks, and these:
+//!
+//! | duty | otherwise |
+//! |---|---|
+//! | Verify the client's signature of every request, also in payloads. | A primary forges commands. |
+//! | Check payloads and fetched states against their digests. | States differ. |
+//! | Sync a payload before the step that gives it. | A crash loses committed requests. |
+//! | Ask [`Council::to_propose`] after each step, and give [`Input::Propose`]. | Nothing is ordered. |
+//! | Sync the state of [`Output::Snapshot`], and give [`Input::Stored`]. | The window fills, and ordering stops. |
+//! | Restart with [`Council::replay`], then [`Council::recover`], then the new-view message. | The member forgets its votes, its state or its view. |
+//! | Refuse a client's command that raises the [rules number](crate::rules). | Older members cannot follow. |
 
 mod execute;
 mod input;

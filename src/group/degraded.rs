@@ -24,6 +24,19 @@
 //!
 //! A client that repeats a request at the same member gets the same answer. If it repeats the request at another member, or after
 //! the member has restarted, the command can take effect twice.
+//!
+//! # What the host must do
+//!
+//! | duty | otherwise |
+//! |---|---|
+//! | Give [`Happened::Nothing`] after each step of the replica, and at the deadline. | The member misses the loss or return of the quorum. |
+//! | Write records in order, and sync before [`Happened::Stored`]. | A crash loses answered changes, also at other members. |
+//! | After a restart call [`Degraded::restarted`], and [`Degraded::restored`] if there are records. | New changes delete earlier ones. |
+//! | Give each incarnation of a member its own [actor](crate::crdt::Actor). | The same. |
+//! | Submit each [`Output::Merge`] to the log. | Changes never reach the group's state. |
+//! | Store the document of [`Output::Keep`]. | Changes of replaced members are lost. |
+//!
+//! `member::Member` keeps these duties itself. Its host authenticates peers, syncs before it confirms, and supplies clocks and randomness.
 
 mod copy;
 mod interface;

@@ -61,6 +61,22 @@
 //! members holds the opening: before that, the removed one may be the only correct member that has it.
 //!
 //! There are no learners and witnesses, and no leader serves reads by its lease alone.
+//!
+//! # What the host must do
+//!
+//! The duties of a [replica](crate::replica#what-the-host-must-do), those of a [council](crate::council#what-the-host-must-do), and these:
+//!
+//! | duty | otherwise |
+//! |---|---|
+//! | Run the council with [`council_interval`]. | A restarted member may lack entries that it has reported. |
+//! | Give [`Input::Charter`] whenever the council has executed something, and after a restart. | The member stays in an old epoch. |
+//! | Send each [`Output::Decree`] to the whole council, and perform [`Output::EndTurn`]. | Epochs do not end, and the log fills. |
+//! | Pass fetches, segments and states on. | A member that is behind stays behind. |
+//! | Keep the snapshot at the log start, and recover from that one, not the newest. | The member continues from a state that is not certified. |
+//! | Store the [time held back](Group::with_time_held_back). | Leases can end early after a restart. |
+//! | Give the log [enough entries](crate::limits::Limits::entries_for_group). | Few normal commands are applied, or none. |
+//!
+//! `member::Member` keeps these duties itself. Its host authenticates peers, syncs before it confirms, and supplies clocks and randomness.
 
 mod certified;
 mod charter;

@@ -37,6 +37,17 @@
 //!
 //! Groups that use clock-based leases detect a clock that goes back, as they do without a node. A
 //! host that has more work than time can share the time among the groups with [`Turns`].
+//!
+//! # What the host must do
+//!
+//! The duties of a [replica](crate::replica#what-the-host-must-do) for each group, and these:
+//!
+//! | duty | otherwise |
+//! |---|---|
+//! | Name the group in every message and write, and return each receipt to its group. | Logs are mixed, or writes count that are not durable. |
+//! | Keep the nodes of each group's slots up to date. | Messages of new members are ignored. |
+//! | Send the detector's messages. | Live nodes are suspected, and quiesced groups wake up. |
+//! | Tick again while the [deadline](crate::Machine::deadline) is in the past. | Heartbeats are late, and groups lose their leaders. |
 
 mod groups;
 #[cfg(feature = "alloc")]

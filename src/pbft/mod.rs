@@ -40,13 +40,28 @@
 //! - The primary begins a view only with certificates whose payloads are available. See
 //!   `view_change::new_view_quorum`.
 //! - Two contradicting messages of one member are reported as evidence against it. See
-//!   [`evidence`].
+//!   [`Evidence`].
 //! - Members send their status after each change, and the others retransmit what they lack. An idle
 //!   group is silent. See `status`.
 //!
 //! **Bounds**: with `n` members and a window of `W` positions, a member stores the votes of each
 //! member at each position, and one view-change message (with at most `W` certificates) and one
 //! checkpoint of each member. So its memory is `O(n · W)`, whatever other members send.
+//!
+//! # What the host must do
+//!
+//! | duty | otherwise |
+//! |---|---|
+//! | Sign each [`Statement`] in its [`Scope`]. Verify every signature before [`Verified::attest`], also in certificates. | One liar speaks for a quorum. |
+//! | Write in order, and sync before [`Input::Persisted`]. Replay every write after a restart, with a new [`Config::boot`]. | The member contradicts itself, as one of the `f` liars. |
+//! | Never start a member from an erased or older disk. | The same. |
+//! | Store the signatures that a write names. | The member cannot prove its view-change message. |
+//! | Store the new-view message, and give it again after a restart. | Unless a peer sends it, the member leaves the view after a timeout. |
+//! | Check and sync a payload before saying that it is here. Fetch and serve payloads and states. | Committed values cannot be executed. |
+//! | Give [`Input::Checkpointed`] after every interval. | The window fills, and ordering stops. |
+//! | Give [`Input::Request`] and [`Input::Executed`], and tick at the [deadline](crate::Machine::deadline). | A silent primary stays, or a correct one is replaced. |
+//!
+//! `examples/view_change.rs` replaces a silent primary.
 
 mod checkpoint;
 mod config;

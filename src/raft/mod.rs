@@ -26,6 +26,18 @@
 //!   `snapshot`.
 //!
 //! The usual steps take a fast path, which contains no rule: `fast_path`.
+//!
+//! # What the host must do
+//!
+//! | duty | otherwise |
+//! |---|---|
+//! | Write in order, with the payloads, and sync before [`Input::Persisted`]. Never retry a failed write. | A crash loses committed entries, or a term has two leaders. |
+//! | After a restart, replay every write, and use a new [`Config::boot`]. | The same. |
+//! | Never start a member in its old slot from an erased or older disk. Replace it. | The same. |
+//! | Authenticate each sender, and check that it belongs to this group. | Logs differ, and nothing reports it. |
+//! | Tick at the [deadline](crate::Machine::deadline), which each step can move. | No leader is elected, and lost messages stay lost. |
+//!
+//! A `Vec` or `List` as the outbox drops all [events](crate::Event), also [`LogLost`](crate::Event::LogLost).
 
 mod byzantine;
 mod change;

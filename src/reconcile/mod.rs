@@ -18,6 +18,17 @@
 //!
 //! A document with [rules](crate::rules) 1 or 2 speaks as version 0.1.0 does. It joins each part at once, and a whole document begins
 //! anew whenever its sender forgets a removal.
+//!
+//! # What the host must do
+//!
+//! | duty | otherwise |
+//! |---|---|
+//! | Use [`Reconciler::durable`] and sync before [`Input::Stored`], or sync after each [change](Reconciler::change), before the next step. | A restart deletes data at all replicas. |
+//! | Give each replica its own [actor](crate::crdt::Actor), and a new one if its disk is erased or older. | The same. |
+//! | Authenticate each sender. | Anybody can write and delete. |
+//! | Tick at the [deadline](crate::Machine::deadline), which each step can move. | The replica learns nothing new. |
+//!
+//! `examples/reconcile.rs` heals a partition.
 
 mod durability;
 mod exchange;

@@ -26,6 +26,21 @@
 //! The host must encode each output before the next step: [`Output::Persist`] with [`Replica::entries`] (or
 //! [`Replica::image`] for a rebase), [`Output::Send`] with [`Replica::entries_of`] and [`Replica::chunk_of`],
 //! [`Output::Store`] with [`Replica::bytes_of`].
+//!
+//! # What the host must do
+//!
+//! The duties of [Raft](crate::raft#what-the-host-must-do), and these:
+//!
+//! | duty | otherwise |
+//! |---|---|
+//! | Encode each output before the next step, as above. | Its entries or bytes may be gone. |
+//! | Sync a snapshot before [`Input::Stored`]. Restart with [`Replica::recover`] from the newest, then [`Replica::replay`]. | The compacted entries are lost. |
+//! | Take a slot's messages only from the incarnation that the [roster](Replica::roster) names. | An erased member votes, and answered commands are lost. |
+//! | Give all members the same first state, and the same limits of sessions and leases. | States differ, and nothing reports it. |
+//! | Raise the [rules number](crate::rules) only when all members know it, and never for a client. | Older members cannot follow. |
+//!
+//! `member::Member` keeps these duties itself. Its host authenticates peers, syncs before it confirms, and supplies clocks and randomness.
+//! `examples/group.rs` runs three replicas.
 
 mod apply;
 mod backup;

@@ -50,6 +50,16 @@
 //! Ignored messages are reported as [`Event::Unheeded`]. Suspicions do not spread from node to
 //! node, so they do not confirm each other. If a link fails in one direction, only the node that no
 //! longer receives suspects the other.
+//!
+//! # What the host must do
+//!
+//! | duty | otherwise |
+//! |---|---|
+//! | Give [`Input::Peers`] whenever they change. | New peers get no verdict. |
+//! | Start with a higher [`Config::incarnation`] each time, also after [`Output::Outlived`]. | Peers may ignore this node. |
+//! | Authenticate each sender. | Anybody can make a dead node look alive. |
+//! | Report other traffic as [`Input::Heard`]. | Busy peers are pinged needlessly. |
+//! | Tick at the [deadline](crate::Machine::deadline), which each step can move. | Failures are noticed late, or never. |
 
 mod config;
 mod message;

@@ -51,6 +51,18 @@
 //! **Difference from Lifeguard**: confirmations by other nodes do not shorten a suspicion. The
 //! first node declares the suspect down before it can receive an independent suspicion of a second
 //! node.
+//!
+//! # What the host must do
+//!
+//! | duty | otherwise |
+//! |---|---|
+//! | Give [`Input::Join`] after each start, and send each message with its updates. | Nodes do not find each other. |
+//! | Authenticate each message. | Anybody can add, move and remove nodes. |
+//! | Give each node its own id, and act on [`Output::Outlived`]. | The others ignore this node. |
+//! | After [`Input::Leave`], run until [`Output::Left`]. | The others take the node for failed. |
+//! | Tick at the [deadline](crate::Machine::deadline), which each step can move. | Failures are not noticed. |
+//!
+//! `examples/membership.rs` lets nodes join, fail and leave.
 
 mod config;
 mod dissemination;
