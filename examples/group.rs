@@ -49,13 +49,18 @@ pub fn replicate(entries: u64) -> Result<(), Box<dyn std::error::Error>> {
                     }
                     // For clients: `replica.outcome(client, sequence)` has the answers.
                     Output::Applied { .. } | Output::Submitted { .. } => {}
-                    Output::Leading | Output::Following { .. } | Output::Reading { .. } => {}
+                    Output::Leading => println!("replica {} is elected", me.number()),
+                    Output::Following { .. } | Output::Reading { .. } => {}
                     Output::Readable { .. } | Output::Unreadable { .. } => {}
                     Output::NotTransferred { .. } => {}
                 }
             }
         }
     }
+    for replica in &group {
+        assert_eq!(replica.state().lease(&scope).map(|it| it.holder), Some(holder));
+    }
+    println!("all have applied {entries} entries, and agree that {holder} holds the {scope}");
     Ok(())
 }
 
