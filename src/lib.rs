@@ -4,41 +4,26 @@
 //! answer. The library has no IO, clock or thread, needs no allocator, and has no third-party dependency.
 //!
 //! To replicate a state machine on servers, begin with the crate `quorate-tokio` or `quorate-std`. They bring sockets, disks and
-//! clients. Use this crate alone on a microcontroller, or in an event loop with its own network and log:
+//! clients. Use this crate alone on a microcontroller, or in an event loop with its own network and disk. Begin with [`member`]: a whole
+//! member of a group, with bytes in and bytes out.
 //!
 //! ```
-//! use quorate::id::{ClientId, Members, Slot};
-//! use quorate::lease::{Command, Name, Table};
-//! use quorate::replica::{Config, Input, Output, Replica, Request};
-//! use quorate::{Machine, limits::SERVER, raft, time::{Now, Span}};
+//! use quorate::member::{Input, Member, Output, Raft};
+//! use quorate::{Machine, Refused, id::NodeId, lease::Table, time::Now};
 //!
-//! let raft = raft::Config::lan(Slot::new(0), Members::first(1), 1); // A group of one.
-//! let config = Config { raft, clock: Default::default(), roster: Default::default() };
-//! let mut replica = Replica::new(config, Table::new(Default::default(), SERVER))?;
-//! let (client, scope, holder) = (ClientId::new(7), Name::new("door")?, Name::new("ann")?);
-//! let command = Command::Acquire { scope, holder, duration: Span::secs(10) };
-//! let requests = [Request::Open { client }, Request::Command { client, sequence: 1, command }];
-//!
-//! let (mut inputs, mut out, mut micros) = (Vec::new(), Vec::new(), 0);
-//! while replica.state().lease(&scope).is_none() {
-//!     micros += 1_000; // Your program keeps the time.
-//!     replica.step(Now::mono(micros), inputs.pop().unwrap_or(Input::Tick), &mut out)?;
-//!     for output in out.drain(..) {
-//!         match output {
-//!             Output::Leading => inputs.push(Input::Submit { requests: &requests }),
-//!             Output::Persist { receipt, .. } => inputs.push(Input::Persisted(receipt)), // After a sync.
-//!             _ => {} // With more members, `Output::Send` has their messages.
-//!         }
-//!     }
+//! /// A frame has arrived. The host must store and send what this returns.
+//! fn receive(member: &mut Member<Raft<Table>>, now: Now, from: NodeId, bytes: &[u8]) -> Result<Vec<Output>, Refused> {
+//!     member.step_vec(now, Input::Frame { from, bytes })
 //! }
-//! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! `cargo run --example group` is such a loop with three replicas.
+//! The single machines are for hosts that want one protocol, or their own formats. The first page of each lists what its host must do.
+//! `examples/` has a short program for Raft (`group`), PBFT (`view_change`), `membership`, and documents that merge (`reconcile`).
 //!
 //! | to | use |
 //! |---|---|
-//! | replicate a [`StateMachine`] with Raft | [`replica::Replica`] |
+//! | replicate a [`StateMachine`], and leave all safety rules to the library | [`member`] |
+//! | do so with Raft as a single machine | [`replica::Replica`] |
 //! | do the same among members that may lie, with PBFT | [`council`] |
 //! | have both protocols, and go on without a quorum | [`group`] |
 //! | run many groups on one machine | [`node`] |

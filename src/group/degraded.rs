@@ -36,7 +36,7 @@
 //! | Submit each [`Output::Merge`] to the log. | Changes never reach the group's state. |
 //! | Store the document of [`Output::Keep`]. | Changes of replaced members are lost. |
 //!
-//! `member::Member` keeps these duties itself. Its host authenticates peers, syncs before it confirms, and supplies clocks and randomness.
+//! A [`Member`](crate::member::Member) keeps these duties itself. Its host authenticates peers, syncs before it confirms, and supplies clocks and randomness.
 
 mod copy;
 mod interface;

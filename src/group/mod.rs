@@ -76,7 +76,7 @@
 //! | Store the [time held back](Group::with_time_held_back). | Leases can end early after a restart. |
 //! | Give the log [enough entries](crate::limits::Limits::entries_for_group). | Few normal commands are applied, or none. |
 //!
-//! `member::Member` keeps these duties itself. Its host authenticates peers, syncs before it confirms, and supplies clocks and randomness.
+//! A [`Member`](crate::member::Member) keeps these duties itself. Its host authenticates peers, syncs before it confirms, and supplies clocks and randomness.
 
 mod certified;
 mod charter;

@@ -39,7 +39,7 @@
 //! | Give all members the same first state, and the same limits of sessions and leases. | States differ, and nothing reports it. |
 //! | Raise the [rules number](crate::rules) only when all members know it, and never for a client. | Older members cannot follow. |
 //!
-//! `member::Member` keeps these duties itself. Its host authenticates peers, syncs before it confirms, and supplies clocks and randomness.
+//! A [`Member`](crate::member::Member) keeps these duties itself. Its host authenticates peers, syncs before it confirms, and supplies clocks and randomness.
 //! `examples/group.rs` runs three replicas.
 
 mod apply;
@@ -150,7 +150,7 @@ impl core::hash::Hash for Exists {
 
 /// A replica of a state machine.
 ///
-/// The [front page](crate) has a whole loop.
+/// `examples/group.rs` has a whole loop.
 ///
 /// ```
 /// # use quorate::{Machine, Refused, id::*, lease::Table, limits::SERVER, raft, replica::*, time::Now};

@@ -141,8 +141,13 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             );
         };
         config.check_keys()?;
+        let limits = config.limits();
+        // A group accepts some shorter logs, but may stall with them.
+        if limits.runs < 16 || limits.entries < limits.entries_for_group() {
+            return Err(ConfigError::Hybrid(group::ConfigError::LogTooShort).into());
+        }
         // A council keeps an answer for each client, each member and the operator.
-        if config.clients.len().saturating_add(config.limits().members) >= MOST.sessions {
+        if config.clients.len().saturating_add(limits.members) >= MOST.sessions {
             return Err(ConfigError::Clients.into());
         }
         let seat = records

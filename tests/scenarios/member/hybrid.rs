@@ -109,3 +109,24 @@ fn a_member_with_other_limits_stays_outside_and_is_named() {
     assert!(group.hosts[0].told.contains(&Output::Foreign(NodeId::new(4))));
     assert!(group.hosts[3].told.contains(&Output::Foreign(NodeId::new(1))));
 }
+
+#[test]
+fn a_log_is_refused_as_too_short_or_takes_all_commands() {
+    use quorate::{group::ConfigError::LogTooShort, limits::BOARD, member::ConfigError};
+    let found = |entries, rest| {
+        Sandbox::<Full>::new(
+            &Sandbox::<Full>::config(4).with_limits(Limits { entries, ..rest }),
+            Shop::default(),
+            6,
+        )
+    };
+    for (entries, rest) in
+        [(4_096, SERVER), (16, BOARD), (49, BOARD), (BOARD.entries_for_group() - 1, BOARD)]
+    {
+        assert_eq!(found(entries, rest).err(), Some(ConfigError::Hybrid(LogTooShort).into()));
+    }
+    for entries in [BOARD.entries_for_group(), 64] {
+        let group = &mut found(entries, BOARD).unwrap();
+        (1..=100).for_each(|it| assert_eq!(stock(group, 1), Outcome::Done(it)));
+    }
+}

@@ -1,0 +1,171 @@
+//! A group with all three modes within the limits of a board. CI also runs this without the feature `alloc`.
+
+use quorate::data::{Command, Data, Response};
+use quorate::id::{ClientId, GroupId, NodeId};
+use quorate::lease::Name;
+use quorate::limits::{BOARD, Limits};
+use quorate::member::client::{self, Outcome, Request};
+use quorate::member::{Client, Config, Hybrid, Input, Keys, Member, Merging, Node, Output, Start};
+use quorate::time::{Instant, Now, Wall};
+use quorate::{Machine, Outbox, codec::digest, rules::RulesNumber};
+
+/// Anybody can forge these proofs.
+struct Toy(u8);
+
+impl Keys for Toy {
+    type Proof = [[u8; 32]; 2];
+    type Hasher = Vec<u8>;
+
+    fn update(hasher: &mut Vec<u8>, bytes: &[u8]) {
+        hasher.extend(bytes);
+    }
+    fn finish(hasher: Vec<u8>) -> [u8; 32] {
+        digest(&hasher).to_le_bytes().repeat(4).try_into().unwrap()
+    }
+    fn public(&self) -> [u8; 32] {
+        [self.0; 32]
+    }
+    fn sign(&self, hash: &[u8; 32]) -> Self::Proof {
+        [self.public(), *hash]
+    }
+    fn verify(&self, key: &[u8; 32], hash: &[u8; 32], proof: &Self::Proof) -> bool {
+        *proof == [*key, *hash]
+    }
+}
+
+/// Performs each output at once.
+struct Each<F>(F);
+
+impl<O, F: FnMut(O)> Outbox<O> for Each<F> {
+    fn is_empty(&self) -> bool {
+        true
+    }
+    fn room(&self) -> usize {
+        usize::MAX
+    }
+    fn push(&mut self, output: O) {
+        self.0(output);
+    }
+}
+
+/// Node `n` has the place `n`.
+struct Group {
+    config: Config,
+    members: Vec<Member<Merging<Hybrid<Data, Toy>>>>,
+    files: [[Vec<u8>; 2]; 4],
+    outputs: Vec<(usize, Output)>,
+    client: Client<Data, Toy>,
+    /// So many of the first members reach no other.
+    cut_off: usize,
+    micros: u64,
+}
+
+impl Group {
+    fn now(&self) -> Now {
+        Now::both(Instant::from_micros(self.micros), Wall::from_micros(self.micros + (1 << 50)))
+    }
+
+    fn start(&mut self) {
+        let start = |(id, [first, second]): (u8, &[Vec<u8>; 2])| {
+            let start = Start::new(
+                &self.config,
+                NodeId::new(id.into()),
+                Data::with_rules(RulesNumber::NEWEST),
+                self.micros + u64::from(id),
+            );
+            Member::recover(self.now(), start.with_keys(Toy(id)), [first, second]).unwrap()
+        };
+        (self.members, self.outputs) = ((0..).zip(&self.files).map(start).collect(), Vec::new());
+    }
+
+    fn step(&mut self, at: usize, input: Input<'_>) {
+        let now = self.now();
+        self.members[at].step(now, input, &mut Each(|it| self.outputs.push((at, it)))).unwrap();
+    }
+
+    fn step_client(&mut self, input: client::Input<'_, Command>) -> Option<Outcome<Response>> {
+        let mut outputs = Vec::new();
+        self.client.step(self.now(), input, &mut Each(|it| outputs.push(it))).unwrap();
+        for output in outputs {
+            match output {
+                client::Output::Send { to, ref bytes } => {
+                    self.step(to.number() as usize, Input::Request { from: 0, bytes })
+                }
+                client::Output::Done(outcome) => return Some(outcome),
+                _ => {}
+            }
+        }
+        None
+    }
+
+    fn pass_5_ms(&mut self) -> Option<Outcome<Response>> {
+        self.micros += 5_000;
+        (0..4).for_each(|at| self.step(at, Input::Tick));
+        let mut outcome = self.step_client(client::Input::Tick);
+        for (at, output) in std::mem::take(&mut self.outputs) {
+            let from = NodeId::new(at as u64);
+            match output {
+                Output::Send { to, ref bytes } if at.min(to.number() as usize) >= self.cut_off => {
+                    self.step(to.number() as usize, Input::Frame { from, bytes })
+                }
+                Output::Answer { ref bytes, .. } => {
+                    outcome = outcome.or(self.step_client(client::Input::Answer { from, bytes }))
+                }
+                Output::Erase { file } => self.files[at][file].clear(),
+                Output::Append { file, bytes } => self.files[at][file].extend_from_slice(&bytes),
+                Output::Sync(receipt) => self.step(at, Input::Synced(receipt)),
+                _ => {}
+            }
+        }
+        outcome
+    }
+
+    fn add(&mut self, class: fn(Command) -> Request<Command>) -> Outcome<Response> {
+        self.step_client(client::Input::Ask(&class(Command::Add {
+            name: Name::new("n").unwrap(),
+            amount: 1,
+        })));
+        (0..3_000).find_map(|_| self.pass_5_ms()).expect("a request ends within 10 s")
+    }
+}
+
+fn run() {
+    let (id, founders) = (
+        ClientId::new(1),
+        (0..4).map(|id| Node::new(NodeId::new(id.into())).with_key(Toy(id).public())),
+    );
+    let config = Config::new(GroupId::new(1), founders)
+        .with_limits(Limits { members: 5, ..BOARD })
+        .with_client(id, Toy(9).public());
+    let client = Client::new(&config, 1).unwrap().with_keys(id, Toy(9)).unwrap();
+    let (members, files, outputs, cut_off, micros) = Default::default();
+    let mut group = Group { config, members, files, outputs, client, cut_off, micros };
+    group.start();
+    for nth in 1..=60 {
+        // The first primary misses a view change, and more entries than a log has.
+        group.cut_off = (5..50).contains(&nth).into();
+        assert_eq!(
+            group.add(if nth % 3 == 0 { Request::Critical } else { Request::Normal }),
+            Outcome::Done(Response::Count(nth))
+        );
+    }
+    for (cut_off, count) in [(4, None), (0, Some(62))] {
+        group.start();
+        group.cut_off = cut_off;
+        (0..1_000).for_each(|_| _ = group.pass_5_ms());
+        match (group.add(Request::Anyway), count) {
+            (Outcome::Unmerged(_), None) => {}
+            (outcome, count) => {
+                assert_eq!(Some(outcome), count.map(Response::Count).map(Outcome::Done))
+            }
+        }
+    }
+    (0..100).for_each(|_| _ = group.pass_5_ms());
+    assert!(group.members.iter().all(|it| it.state() == group.members[0].state()));
+}
+
+#[test]
+fn a_group_orders_restarts_and_merges_within_the_limits_of_a_board() {
+    // Without the optimiser, each move of a member takes its size of the stack.
+    std::thread::Builder::new().stack_size(64 << 20).spawn(run).unwrap().join().unwrap();
+}
