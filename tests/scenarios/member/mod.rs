@@ -1,11 +1,16 @@
 //! Whole members over bytes.
 
+mod changes;
 mod clients;
 mod files;
 mod hybrid;
+mod leases;
 mod merging;
+mod outcomes;
 mod raft;
+mod settings;
 mod shop;
+mod wan;
 
 use quorate::__private::sandbox::{CLIENTS, Faults, Sandbox, SandboxKeys, TestKeys};
 use quorate::limits::{Limits, SERVER};
@@ -55,7 +60,7 @@ fn leader(group: &Sandbox<impl Mode>) -> usize {
         .unwrap()
 }
 
-fn restart_all(group: &mut Sandbox<impl ShopMode>) {
+fn restart_all(group: &mut Sandbox<impl Mode<Keys: SandboxKeys>>) {
     for at in 0..group.hosts.len() {
         group.crash(at);
         group.start(at).unwrap();
@@ -72,4 +77,14 @@ fn assert_reaches<M: ShopMode>(group: &mut Sandbox<M>, count: usize, figures: [u
         all(it).iter().filter(|it| **it == (Status::Running, figures)).count() == count
     };
     assert!(group.run_until(Span::secs(60), is_there), "{:?} and not {figures:?}", all(group));
+}
+
+/// A group that has just been started.
+fn started(config: &quorate::member::Config, seed: u64) -> Sandbox<Full> {
+    Sandbox::new(config, Shop::default(), seed).unwrap()
+}
+
+/// Sends a request, and does not wait for its end.
+fn begin(group: &mut Sandbox<impl ShopMode>, user: usize, request: &Request<Command>) {
+    group.step_user(user, quorate::member::client::Input::Ask(request)).unwrap();
 }
