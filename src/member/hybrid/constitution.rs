@@ -45,6 +45,12 @@ impl<K: Keys> Constitution<K> {
         List::first_of(self.slots.iter().map_while(|it| self.node_at(it)))
     }
 
+    /// The highest id among the present members and those before them. A listed node above it waits for its change.
+    pub(super) fn newest(&self) -> NodeId {
+        let slots = self.charter.members().and(self.charter.former());
+        slots.iter().filter_map(|it| self.node_at(it)).fold(NodeId::ZERO, |id, it| id.max(it.id))
+    }
+
     pub(super) fn slot_of(&self, node: NodeId) -> Option<Slot> {
         self.slots.iter().find(|it| self.node_at(*it).is_some_and(|it| it.id == node))
     }

@@ -48,7 +48,7 @@ impl<P> End<P> {
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Generations<P> {
-    /// Each with the generation that it begins, and the highest id of a node up to there.
+    /// Each with the generation that it begins, and the highest id of a member up to there.
     pub(super) ends: Ring<(u32, NodeId, End<P>), ENDS>,
     /// The first generation that this member knows itself to be in.
     pub(super) seated_in: u32,
@@ -65,7 +65,7 @@ impl<P> Generations<P> {
 
     pub(super) fn keep<K: Keys>(&mut self, end: End<P>, next: &Constitution<K>) {
         self.ends.drop_front(usize::from(self.ends.room() == 0));
-        let highest = next.nodes().iter().map(|it| it.id).max().unwrap_or(NodeId::ZERO);
+        let highest = self.ends.last().map_or(NodeId::ZERO, |it| it.1).max(next.newest());
         let _ = self.ends.push((next.charter().generation(), highest, end));
     }
 }
@@ -105,7 +105,9 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         let trusted: List<PublicKey, { MOST.members }> = match self.generation() {
             Some(own) if ended < own => return Ok(()),
             Some(_) => List::first_of(ring.bounds.members.iter().filter_map(|it| ring.key_at(it))),
-            None if next.slot_of(cx.own.node).is_none() => return Ok(()),
+            None if next.slot_of(cx.own.node).is_none() || cx.own.node > next.newest() => {
+                return Ok(());
+            }
             None => List::first_of(cx.own.config.contacts.iter().filter_map(|it| it.key)),
         };
         let has_signed = |key: &&PublicKey| {

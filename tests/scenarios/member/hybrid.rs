@@ -130,3 +130,15 @@ fn a_log_is_refused_as_too_short_or_takes_all_commands() {
         (1..=100).for_each(|it| assert_eq!(stock(group, 1), Outcome::Done(it)));
     }
 }
+
+#[test]
+fn a_node_that_is_added_while_a_council_ends_waits_for_the_next_end() {
+    for seed in 0..40 {
+        let group = &mut founded::<Full>(5, seed);
+        let at = group.add_host(NodeId::new(6), Disk::default()).unwrap();
+        assert_eq!(group.ask(OPERATOR, &Request::Remove(NodeId::new(5))), Ok(Outcome::Changed));
+        group.run(Span::micros(250 * seed));
+        assert!((0..20).any(|_| group.ask(OPERATOR, &add(6)) == Ok(Outcome::Changed)));
+        await_status(group, at, Status::Running);
+    }
+}
