@@ -151,7 +151,8 @@ impl Timestamps {
     /// so it also tells if the group's time is far behind.
     pub(super) fn appended(&mut self, now: Now, stamp: Stamp, is_new: bool) {
         self.used(now, stamp);
-        let Some(time) = self.time(now).or(now.wall) else { return };
+        // A wall clock that appears later then counts as one that was set forward.
+        let Some(time) = self.time(now).or(now.wall) else { return self.go_on_from(now, stamp) };
         let named = wall_of(stamp);
         self.is_confirmed |= self.agree(named, time);
         let is_far_behind = is_new && later(named, LONGEST_DELAY) < time;
