@@ -44,6 +44,11 @@ pub struct Document<K, T> {
 }
 
 impl<K: Ord, T> Document<K, T> {
+    /// How many values another replica has not seen.
+    pub(crate) fn unseen_by(&self, other: &VersionVector) -> usize {
+        self.values.iter().filter(|it| !other.has(it.0.1)).count()
+    }
+
     /// An empty document. A new one begins with [`RulesNumber::NEWEST`]. In a log it is always replayed with the number that it began
     /// with.
     #[must_use]

@@ -53,6 +53,8 @@ pub struct Charter<C, H> {
     /// The most critical commands in one opening, and their most bytes.
     most: usize,
     most_bytes: u32,
+    /// After how many seats those of former members are given again.
+    pub(crate) most_seats: usize,
     opening: Opening<C>,
     /// The newest certified state, and the one before it.
     checkpoints: [Checkpoint; 2],
@@ -103,6 +105,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             former: members,
             most: (limits.batch.saturating_sub(1) / 2).clamp(1, COMMANDS),
             most_bytes: limits.batch_bytes,
+            most_seats: MOST.members,
             opening: Opening::first(),
             checkpoints: [Checkpoint::FIRST; 2],
             queue: List::new(),

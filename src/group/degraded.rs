@@ -192,6 +192,11 @@ impl<S: Mergeable> Degraded<S> {
         self.lost_at.is_some_and(|at| now >= at.after(self.config.after).after(self.config.longest))
     }
 
+    /// Counts at least so many bytes as taken. For a host that knows the lengths of commands better than their weights say.
+    pub(crate) fn count_at_least(&mut self, bytes: usize) {
+        self.copy.iter_mut().for_each(|it| it.bytes = it.bytes.max(bytes));
+    }
+
     /// How many bytes of changes this member has taken that the log lacks.
     #[must_use]
     pub fn diverged(&self) -> usize {

@@ -5,7 +5,6 @@ use crate::bounded::List;
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::id::{Digest, Members, NodeId, Slot};
 use crate::limits::MOST;
-use crate::rules::RulesNumber;
 
 /// The most bytes of an address: the longest host name with a port. Members with a short log have room for IPv4 with a port.
 const ADDRESS: usize = if MOST.entries < 8 * 256 { 21 } else { 259 };
@@ -62,7 +61,7 @@ pub(super) fn extended(
     named: &Seats,
     present: Members,
     next: Members,
-    rules: RulesNumber,
+    reuses_from: Option<usize>,
 ) -> Option<Seats> {
     let mut all = listed.clone();
     let mut highest = listed.iter().map(|it| it.node).max();
@@ -70,7 +69,7 @@ pub(super) fn extended(
     for seat in named.get(listed.len()..).unwrap_or_default() {
         is_new(seat).then(|| all.push(seat.clone()).ok())??;
     }
-    let may_reuse = rules >= RulesNumber::SEVENTH && all.is_full();
+    let may_reuse = reuses_from.is_some_and(|count| all.len() >= count);
     for place in next.minus(present).iter().map(Slot::position).filter(|it| *it < listed.len()) {
         let (former, seat) = (all.get_mut(place)?, named.get(place)?);
         (may_reuse && (seat.node == former.node || is_new(seat)))

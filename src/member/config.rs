@@ -16,6 +16,8 @@ pub(super) const RULES: RulesNumber = RulesNumber::SEVENTH;
 /// The most bytes that a frame needs beside its entries, and that an entry weighs beside its command.
 const AROUND_ENTRIES: usize = 192;
 const AROUND_COMMAND: usize = 128;
+/// The bytes of a session with a short response in a snapshot.
+const SESSION: usize = 40;
 const SMALLEST_FRAME: usize = 384;
 
 pub(super) type Nodes = List<Node, { MOST.members }>;
@@ -114,11 +116,12 @@ impl Config {
         self
     }
 
-    /// Lets a client send critical commands. Its id is from 1 to 2³² − 1, and one [`Client`](super::Client) uses it at a time.
+    /// Lets a client send critical commands. One [`Client`](super::Client) uses an id at a time, and a later client may get it with another key.
+    ///
+    /// Ids begin at 1, and end below the backend's sessions minus [`Limits::members`]: by default at 4,063.
     #[must_use]
     pub fn with_client(mut self, id: ClientId, key: PublicKey) -> Self {
-        if !(1..=u32::MAX.into()).contains(&id.number()) || self.clients.insert(id, key) != Ok(None)
-        {
+        if id == ClientId::ZERO || self.clients.insert(id, key) != Ok(None) {
             self.error = Some(ConfigError::Clients);
         }
         self
@@ -139,7 +142,7 @@ impl Config {
     }
 
     /// When a [`Merging`](super::Merging) member takes changes without a quorum, and how many. By default it begins after 2 s, or after four
-    /// election timeouts if that is longer.
+    /// election timeouts if that is longer, and takes changes for 30 s and up to 1 MiB.
     #[must_use]
     pub const fn with_degraded(mut self, degraded: group::degraded::Config) -> Self {
         self.degraded = Some(degraded);
@@ -174,6 +177,7 @@ impl Config {
         let has_room = self.longest_command() >= 48
             && limits.batch_bytes <= limits.uncommitted_bytes.min(limits.window_bytes);
         let checks = [
+            (limits.sessions.saturating_mul(SESSION) <= limits.snapshot, ConfigError::Snapshot),
             (self.founders.len() <= limits.members, ConfigError::Nodes),
             ((SMALLEST_FRAME..=FRAME).contains(&self.frame), ConfigError::FrameSize),
             ((Span::millis(10)..=Span::secs(60)).contains(&self.timeout), ConfigError::Timeout),
@@ -250,7 +254,7 @@ pub(super) fn slot_among(nodes: &[Node], id: NodeId) -> Option<Slot> {
 pub enum ConfigError {
     /// There is no founder or contact, there are too many, or two have one id.
     Nodes,
-    /// A client's id is outside its range or used twice, or there are too many clients.
+    /// A client's id is outside its range or used twice.
     Clients,
     /// See [`Config::with_frame_size`].
     FrameSize,
@@ -258,6 +262,8 @@ pub enum ConfigError {
     Timeout,
     /// A limit is beyond those of the backend, or leaves no room for a command.
     Limits,
+    /// The sessions alone would fill a snapshot.
+    Snapshot,
     /// A node of a hybrid group has no key of its own, or the member has another key than the group lists.
     Keys,
     /// A setting has no effect with these modes.
@@ -272,10 +278,11 @@ impl fmt::Display for ConfigError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Nodes => "name from one to `Limits::members` founders and contacts, each with an id of its own",
-            Self::Clients => "give each client an id of its own from 1 to 4,294,967,295; with `Limits::members` they must be fewer than the backend's sessions",
+            Self::Clients => "give each client an id of its own from 1 on; added to `Limits::members`, it must stay below `limits::MOST.sessions`",
             Self::FrameSize => return write!(f, "choose a frame size from {SMALLEST_FRAME} to {FRAME} bytes"),
             Self::Timeout => "choose an election timeout from 10 ms to 60 s",
             Self::Limits => "use limits that `Limits::within` leaves unchanged, whose `batch_bytes` are at least 176 and at most the other limits of bytes",
+            Self::Snapshot => "a snapshot needs room for the state, and for each session 40 bytes and its response; raise `snapshot` or lower `sessions`",
             Self::Keys => "give each node a key of its own with `Node::with_key`, and start each member with the key that the group lists for it",
             Self::Unused => "only `Hybrid` members use keys, clients and an operator, and only `Merging` ones a degraded mode; remove the setting, or choose that mode",
             Self::Raft(error) => return error.fmt(f),

@@ -101,7 +101,7 @@ pub enum Output {
         /// The encoding of its [`Keys::Proof`].
         proof: Bytes,
     },
-    /// The group can no longer merge so many values, which removed members had written without a quorum. [`Member::orphans`] has them.
+    /// The group can no longer merge so many values, which members had written without a quorum before they were removed or stopped. [`Member::orphans`] has them.
     Orphaned(usize),
     /// Something for logs and metrics.
     Event(Event),
@@ -117,7 +117,8 @@ pub enum Status {
     Waiting,
     /// It takes part. The group may still lack a leader or a quorum.
     Running,
-    /// It was removed, and the group no longer needs it. Drop it. The node can return with empty files and a new id.
+    /// It was removed, and the group no longer needs it. Drop it, after you have saved any [orphans](Output::Orphaned). The node can return
+    /// with empty files, a new id and a new key.
     Left,
     /// It must not take part, and refuses further steps.
     Stopped(Stop),
@@ -139,8 +140,7 @@ pub enum Stop {
     Inconsistent(event::Stopped),
 }
 
-const REPLACE: &str =
-    "remove this node from the group, and let it join with empty files and a new id";
+const REPLACE: &str = "remove this node from the group, and let it join with empty files, a new id and, if it has a key, a new one";
 
 impl fmt::Display for Stop {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -167,6 +167,8 @@ pub enum RecoverError {
     OtherNode(NodeId),
     /// The files were written with another [`Config`], or with other modes.
     OtherConfig,
+    /// A [`Hybrid`] member was given no wall clock. It could not tell whether a leader lies about the time.
+    NoWallClock,
     /// Bytes that were durable have changed, or the files are no member's.
     Damaged,
     /// The files are whole, but this program cannot read a record or a snapshot in them.
@@ -179,6 +181,7 @@ impl fmt::Display for RecoverError {
             Self::Config(error) => error.fmt(f),
             Self::OtherNode(node) => write!(f, "the files belong to node {node}; give each node its own"),
             Self::OtherConfig => f.write_str("the files were written with another group id, other founders, limits or modes; start with the former ones"),
+            Self::NoWallClock => f.write_str("a hybrid member needs the wall clock; give it `Now::both`"),
             Self::Damaged => write!(f, "the files are damaged, or no member's; if they are the right ones, {REPLACE}"),
             Self::Unreadable => f.write_str("this program cannot read the files; start the program that wrote them"),
         }

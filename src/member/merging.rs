@@ -26,6 +26,7 @@ type OutputOf<S> = degraded::Output<<S as Mergeable>::Place, <S as Mergeable>::D
 ///
 /// A member without a quorum applies a [`Request::Anyway`](super::client::Request::Anyway) to a copy of the state, stores the change, and
 /// answers. The group merges such changes when it has a quorum again. They are safe against crashes, and not against liars.
+/// A member takes them [for a limited time](super::Config::with_degraded). If it is removed before they are merged, it [reports](Output::Orphaned) them.
 ///
 /// ```
 /// # use quorate::{data::Data, member::{Member, Merging, Raft}};
@@ -59,6 +60,14 @@ struct Kept {
     merge: Option<(LongBytes, u64, Option<usize>)>,
 }
 
+impl Kept {
+    fn orphan(&mut self, values: usize, document: &impl Codec, cx: &mut Context<'_>) {
+        self.orphans = bytes_of(usize::MAX, &|sink| document.encode(sink)).unwrap_or_default();
+        cx.record(Kind::Orphans, encoding!(self.orphans));
+        cx.output(Output::Orphaned(values));
+    }
+}
+
 impl<M: Mode<State: Mergeable>> Mode for Merging<M> {
     type State = M::State;
     type Keys = M::Keys;
@@ -76,6 +85,9 @@ impl<M: Mode<State: Mergeable>> Member<Merging<M>> {
     }
 
     /// The document of the last [`Output::Orphaned`]. The member's files keep it until the next one.
+    ///
+    /// Until the slot of a removed member has a new owner, a client can still merge its changes: send [`Mergeable::merge`] of each part that
+    /// the group's document [lacks](Document::missing).
     pub fn orphans(&self) -> Option<DocumentOf<M::State>> {
         decode_all(&self.mode.kept.orphans).ok()
     }
@@ -235,8 +247,12 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
         let is_known = self.degraded.as_ref().is_some_and(|it| it.has_answered(client, sequence));
         let may = is_known || (!is_repeated && self.is_degraded());
         let earlier = may.then(|| self.callers.insert(client, from).ok()).flatten();
+        let before = self.degraded.as_ref().map_or(0, Degraded::diverged);
         if earlier.is_some() && self.step(Happened::Write { client, sequence, command }, cx).is_ok()
         {
+            if let Some(degraded) = self.degraded.as_mut().filter(|_| !is_known) {
+                degraded.count_at_least(before.saturating_add(bytes.len()));
+            }
             return;
         }
         self.callers.remove(&client);
@@ -264,6 +280,16 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
         }
         let _ = self.step(Happened::Nothing, cx);
         self.submit_merge(cx);
+        let log = self.inner.replica().state().inner.document().seen();
+        if matches!(self.inner.status(), Status::Left | Status::Stopped(_))
+            && let Some(document) = self
+                .degraded
+                .as_ref()
+                .and_then(Degraded::document)
+                .filter(|it| !log.includes(it.seen()))
+        {
+            self.kept.orphan(document.unseen_by(log), document, cx);
+        }
         let applied = self.replica().applied().entry;
         if applied > self.applied && cx.journal.has_records() {
             self.applied = applied;
@@ -353,11 +379,7 @@ impl<M: Mode<State: Mergeable>> Outbox<OutputOf<M::State>> for Performer<'_, '_,
                 kept.merged_at = inner.replica().applied().entry;
                 cx.record(Kind::Merged, encoding!(kept.merged_at));
             }
-            degraded::Output::Keep { values, document } => {
-                kept.orphans = bytes_of(usize::MAX, encoding!(document)).unwrap_or_default();
-                cx.record(Kind::Orphans, encoding!(kept.orphans));
-                cx.output(Output::Orphaned(values));
-            }
+            degraded::Output::Keep { values, document } => kept.orphan(values, &document, cx),
             degraded::Output::Answer { client, .. } => _ = kept.answered.push(client),
             degraded::Output::Send { to, message } => {
                 inner.send_for_merging(to, encoding!(message), cx);

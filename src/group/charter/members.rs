@@ -47,7 +47,8 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         if members == self.members {
             return Answer::Noted;
         }
-        let Some(seats) = seats::extended(&self.seats, named, self.members, members, self.rules)
+        let reuses_from = (self.rules >= RulesNumber::SEVENTH).then_some(self.most_seats);
+        let Some(seats) = seats::extended(&self.seats, named, self.members, members, reuses_from)
         else {
             return Answer::Taken;
         };

@@ -56,6 +56,14 @@ impl Copies {
         }
     }
 
+    /// Where the copy of a member goes on, once it has begun.
+    pub(crate) fn next_from(&self, from: Slot) -> Option<Place> {
+        Some(Place {
+            checkpoint: self.of?,
+            offset: self.received.get(&from)?.as_ref()?.len().try_into().ok()?,
+        })
+    }
+
     /// Lets a member send its copy anew.
     pub(crate) fn forget(&mut self, from: Slot) {
         self.received.remove(&from);

@@ -27,6 +27,7 @@ pub enum Request<C> {
     /// Let Raft order a command.
     Normal(C),
     /// The same, but a [`Merging`](super::Merging) member without a quorum may apply the command by itself. This takes one more round trip.
+    /// If a leader has taken the command just as it lost its quorum, no member may apply it too, so the outcome can be [`Outcome::Unknown`].
     Anyway(C),
     /// Let PBFT order a command. This needs [`Client::with_keys`].
     Critical(C),
@@ -78,7 +79,7 @@ pub enum Outcome<R> {
     Done(R),
     /// One member without a quorum has applied and stored the command. The group merges the change later.
     Unmerged(R),
-    /// The command has taken effect, but its response does not fit into a frame.
+    /// The command has taken effect, as in either case above, but its response does not fit into a frame.
     ResponseTooLong,
     /// The group has decided the change of its members, or had no need of it.
     Changed,

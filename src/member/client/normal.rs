@@ -4,7 +4,7 @@ use super::{Context, Outcome, Output, Own, Refusal};
 use crate::bounded::List;
 use crate::client::{self, Input, What};
 use crate::codec::{Codec, decode_all};
-use crate::id::{ClientId, NodeId};
+use crate::id::{ClientId, Members, NodeId, Slot};
 use crate::limits::MOST;
 use crate::machine::Machine;
 use crate::member::ConfigError;
@@ -45,6 +45,8 @@ pub(super) struct Normal<R> {
     accepts_unmerged: bool,
     gives_up_at: Instant,
     sent: Option<Sent>,
+    /// The places of the members without a quorum that have refused the command, and of those that were asked instead.
+    tried: Members,
     /// What to report if no member takes the request.
     refusal: Refusal,
 }
@@ -69,6 +71,7 @@ impl<R: Codec> Normal<R> {
             accepts_unmerged: false,
             gives_up_at: Instant::ORIGIN,
             sent: None,
+            tried: Members::NONE,
             refusal: Refusal::Unavailable,
         })
     }
@@ -89,13 +92,14 @@ impl<R: Codec> Normal<R> {
         (self.command, self.accepts_unmerged, self.refusal) =
             (command, accepts_unmerged, Refusal::Unavailable);
         self.gives_up_at = cx.now.mono.after(cx.own.timeout);
-        self.begin(cx);
+        self.tried = Members::NONE;
+        self.begin(None, cx);
     }
 
-    fn begin(&mut self, cx: &mut Context<'_, R>) {
+    fn begin(&mut self, first: Option<u8>, cx: &mut Context<'_, R>) {
         self.sent = None;
         self.machine.prepare(
-            None,
+            first,
             cx.own.config.timeout.times(2),
             self.gives_up_at.since(cx.now.mono),
         );
@@ -177,7 +181,7 @@ impl<R: Codec> Normal<R> {
         let newest = self.sent.filter(|it| (it.place, it.number) == (place, attempt.number));
         let reply = match (reply, newest) {
             (_, Some(Sent { stage: Stage::Unmerged(..), .. })) => {
-                return self.hear_unmerged(reply, rest, cx);
+                return self.hear_unmerged(place, reply, rest, cx);
             }
             (
                 Reply::Ticket { ticket, is_degraded },
@@ -215,21 +219,34 @@ impl<R: Codec> Normal<R> {
             (Reply::Opened, _) => client::Reply::Opened,
             (Reply::Superseded, _) => client::Reply::Superseded,
             (Reply::NoSession, _) => client::Reply::NoSession,
+            // A liar could say this for ever, so the client sometimes asks another member.
+            (Reply::Busy, _) if attempt.number.is_multiple_of(4) => {
+                client::Reply::NotLeader { leader: None }
+            }
             (Reply::Busy, _) => client::Reply::Busy,
             (Reply::Rejected, _) => client::Reply::Rejected,
         };
         self.step(Input::Reply { node: place, attempt: attempt.number, reply }, cx);
     }
 
-    fn hear_unmerged(&mut self, reply: Reply, rest: &[u8], cx: &mut Context<'_, R>) {
+    fn hear_unmerged(&mut self, place: u8, reply: Reply, rest: &[u8], cx: &mut Context<'_, R>) {
         match reply {
             Reply::Done => self.end(
                 decode_all(rest)
                     .map_or(Outcome::Unknown, |it: Verdict<R>| it.outcome(Outcome::Unmerged)),
                 cx,
             ),
-            Reply::NotLeader(_) => self.begin(cx),
-            Reply::Busy => self.end(Outcome::Refused(Refusal::NoQuorum), cx),
+            Reply::NotLeader(_) => self.begin(None, cx),
+            Reply::Busy => {
+                // Others may have a quorum.
+                (self.tried, self.refusal) = (self.tried.with(Slot::new(place)), Refusal::NoQuorum);
+                let next = Members::first(self.nodes.len()).minus(self.tried).iter().next();
+                self.tried = self.tried.and(next.into_iter().collect());
+                match next {
+                    Some(next) => self.begin(Some(next.number()), cx),
+                    None => self.end(Outcome::Refused(Refusal::NoQuorum), cx),
+                }
+            }
             Reply::Rejected => self.end(Outcome::Refused(Refusal::Invalid), cx),
             Reply::Unknown => self.end(Outcome::Unknown, cx),
             _ => {}

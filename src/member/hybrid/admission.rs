@@ -96,13 +96,11 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         let (present, stored) =
             decode_all::<(Option<Signed<Message, _>>, Option<Scoped<K::Proof>>)>(bytes)?;
         let is_own = |(it, scope): Scoped<K::Proof>| {
-            // An earlier node may have had the same key.
-            scope.epoch >= self.generations.seated_in
-                && ring.has_signed(
-                    &ring.keys.public(),
-                    scope.epoch,
-                    (it.what.into(), ring.me, &it.signature),
-                )
+            ring.has_signed(
+                &ring.keys.public(),
+                scope.epoch,
+                (it.what.into(), ring.me, &it.signature),
+            )
         };
         joining.count(from, true);
         if present.map(|it| (it, ring.scope)).into_iter().chain(stored).any(is_own) {

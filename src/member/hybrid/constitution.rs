@@ -5,7 +5,6 @@ use crate::codec::{Malformed, NoRoom, Sink, decode_all};
 use crate::group::wiring::Governing;
 use crate::group::{Answer, Charter, Decree, OPERATOR, Seat, Seats};
 use crate::id::{ClientId, Members, NodeId, Slot};
-use crate::limits::MOST;
 use crate::member::config::{Nodes, RULES};
 use crate::member::encoded::Command;
 use crate::member::keys::HashOf;
@@ -26,11 +25,9 @@ pub(super) struct Constitution<K> {
 impl<K: Keys> Constitution<K> {
     pub(super) fn new(config: &Config) -> Self {
         let limits = config.limits();
-        Self {
-            charter: Charter::with_rules(config.founding_slots(), &limits, RULES),
-            founders: config.founders.clone(),
-            slots: Members::first(limits.members),
-        }
+        let mut charter = Charter::with_rules(config.founding_slots(), &limits, RULES);
+        charter.most_seats = limits.members;
+        Self { charter, founders: config.founders.clone(), slots: Members::first(limits.members) }
     }
 
     /// The node that has a slot, or had it last.
@@ -67,7 +64,7 @@ impl<K: Keys> Constitution<K> {
                 let slot = if let Some(slot) = self.slot_of(node) {
                     Some(slot)
                         .filter(|it| present.contains(*it) && self.node_at(*it) == Some(new))?
-                } else if nodes.len() < MOST.members {
+                } else if nodes.len() < self.slots.len() {
                     seats.push(seat(new)?).ok()?;
                     self.slots.iter().nth(nodes.len())?
                 } else {

@@ -1,7 +1,7 @@
 //! Each change of the members ends a council, and the next *generation* of it begins from the last state. The group goes on meanwhile.
 //!
 //! A member keeps the signed ends, for nodes that were away or are new. It believes an end if more of the members that it trusts have
-//! signed it than may lie. It trusts the members of its generation, or its contacts while it has none.
+//! signed it than may lie. It trusts the members of its generation, and its contacts if it has no generation or they are newer.
 
 use super::constitution::Constitution;
 use super::keyring::state_digest;
@@ -24,7 +24,7 @@ use crate::quorum;
 use crate::state_machine::StateMachine;
 use crate::time::Instant;
 
-/// How many ends a member keeps. A node that has missed more must trust enough signers of the oldest, or join anew.
+/// How many ends a member keeps. A node that has missed more needs the present members as its contacts.
 const ENDS: usize = by_backend(256, 2);
 
 /// The last state of a council, with the signatures of its checkpoint.
@@ -90,9 +90,15 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             && pauses.get(&node).is_none()
             && pauses.insert(node, cx.now.mono.after(cx.own.config.timeout.divided(4))).is_ok()
         {
-            match next {
-                Some((.., end)) => cx.send(node, encoding!(Topic::End, end)),
-                None => cx.send(node, encoding!(Topic::NeedEnd(own))),
+            let Some((first, _, end)) = next else {
+                return cx.send(node, encoding!(Topic::NeedEnd(own)));
+            };
+            cx.send(node, encoding!(Topic::End, end));
+            // The node may trust no signer of that one, because it lacks the ends before, or has only the present members as contacts.
+            if let Some((.., newest)) =
+                ends.last().filter(|it| it.0 > *first && theirs != first.checked_sub(1))
+            {
+                cx.send(node, encoding!(Topic::End, newest));
             }
         }
     }
@@ -102,14 +108,20 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         let (next, SignedStable { stable, certificate }) =
             (end.constitution::<K>(&cx.own.config)?, &end.proof);
         let ended = next.charter().generation().checked_sub(1).ok_or(Malformed)?;
-        let trusted: List<PublicKey, { MOST.members }> = match self.generation() {
-            Some(own) if ended < own => return Ok(()),
-            Some(_) => List::first_of(ring.bounds.members.iter().filter_map(|it| ring.key_at(it))),
-            None if next.slot_of(cx.own.node).is_none() || cx.own.node > next.newest() => {
-                return Ok(());
-            }
-            None => List::first_of(cx.own.config.contacts.iter().filter_map(|it| it.key)),
-        };
+        let (contacts, has_seat) = (&cx.own.config.contacts, self.generation().is_some());
+        let is_listed = next.slot_of(cx.own.node).is_some() && cx.own.node <= next.newest();
+        if self.generation().map_or(!is_listed, |own| ended < own) {
+            return Ok(());
+        }
+        // Older contacts may have left long ago, and their keys may be anybody's.
+        let are_newer =
+            !has_seat || contacts.iter().any(|it| ring.nodes.iter().all(|known| known.id < it.id));
+        let trusted: [List<PublicKey, { MOST.members }>; 2] = [
+            List::first_of(
+                ring.bounds.members.iter().filter(|_| has_seat).filter_map(|it| ring.key_at(it)),
+            ),
+            List::first_of(contacts.iter().filter(|_| are_newer).filter_map(|it| it.key)),
+        ];
         let has_signed = |key: &&PublicKey| {
             let mut all = stable.signers.iter().zip(certificate.signatures.iter());
             let own = all.find(|it| next.node_at(it.0).and_then(|it| it.key) == Some(**key));
@@ -118,7 +130,9 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             })
         };
         if state_digest::<K>(&end.state) != stable.checkpoint.state
-            || trusted.iter().filter(has_signed).count() <= quorum::liars(trusted.len())
+            || trusted
+                .iter()
+                .all(|keys| keys.iter().filter(has_signed).count() <= quorum::liars(keys.len()))
         {
             return Err(Malformed);
         }
@@ -147,7 +161,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 return Ok(());
             }
             // If the slot may have had another owner, the changes that both take without a quorum need different actors.
-            let since = if charter.seats().is_full() {
+            let since = if charter.seats().len() >= charter.most_seats {
                 charter.opening().end.entry.index
             } else {
                 Index::ZERO

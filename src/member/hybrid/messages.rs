@@ -119,12 +119,7 @@ pub(super) fn step_group<S: State, K: Keys>(
                 cx,
             ),
             Output::HeldBack { to, word } => nodes.tell(to, Topic::HeldBack(word), cx),
-            Output::State(checkpoint) => {
-                // All are asked, because some may lie and others may not have it.
-                let [members, former] = group.members();
-                nodes.tell(members.and(former), Topic::NeedState(checkpoint), cx);
-                errands.state = Some(checkpoint);
-            }
+            Output::State(checkpoint) => errands.state = Some(checkpoint),
         }
     }
     result
@@ -230,6 +225,20 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             _ => {}
         }
         Ok(())
+    }
+
+    /// Asks all members for the state that the group lacks, because some may lie and others may not have it.
+    pub(super) fn ask_for_state(&mut self, checkpoint: Checkpoint, cx: &mut Context<'_>) {
+        let [members, former] = self.group.members();
+        self.wiring.copies.want(Some(checkpoint));
+        for to in members.and(former).iter() {
+            let topic = self
+                .wiring
+                .copies
+                .next_from(to)
+                .map_or(Topic::NeedState(checkpoint), Topic::NeedChunk);
+            self.constitution().tell(Members::only(to), topic, cx);
+        }
     }
 
     /// Serves the requests of other members that have had to wait.

@@ -42,14 +42,23 @@ type CouncilOf<K> =
 /// critical unless its [position is certified](crate::Position::is_certified).
 ///
 /// The group needs at least four founders, each with [a key](super::Node::with_key). Their wall clocks must be within 250 ms of each other.
-/// A node joins when it runs with the group's [`Config`](super::Config), and the operator has [added](super::client::Request::Add) it.
 /// A member with erased files stops. One with older files counts among the `f`.
 ///
+/// To add a node, start it with the present members as its [contacts](super::Config::with_contacts), and let the operator
+/// [add](super::client::Request::Add) it. Until it runs, it counts among the `f` too.
+///
 /// ```
-/// # use quorate::{id::NodeId, lease::Custody, member::*, time::Now};
-/// fn first_start<K: Keys>(now: Now, start: Start<Custody>, keys: K) -> Result<Member<Hybrid<Custody, K>>, RecoverError> {
-///     Member::recover(now, start.with_keys(keys), [&[], &[]])
-/// }
+/// # use quorate::{group::OPERATOR, id::*, lease::Custody, member::*, time::Now};
+/// # fn example<K: Keys>(now: Now, state: Custody, founders: [(NodeId, PublicKey); 4], [own, operator, ann]: [K; 3], random: fn() -> u64)
+/// # -> Result<(), Box<dyn std::error::Error>> {
+/// let config = Config::new(GroupId::new(7), founders.map(|(id, key)| Node::new(id).with_key(key)))
+///     .with_operator(operator.public())
+///     .with_client(ClientId::new(1), ann.public());
+/// let start = Start::new(&config, founders[0].0, state, random()).with_keys(own);
+/// let member = Member::<Hybrid<Custody, K>>::recover(now, start, [&[], &[]])?;
+/// let ann = Client::<Custody>::new(&config, random())?.with_keys(ClientId::new(1), ann)?;
+/// let operator = Client::<Custody>::new(&config, random())?.with_keys(OPERATOR, operator)?;
+/// # Ok(()) }
 /// ```
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Hybrid<S: State, K: Keys> {
@@ -128,7 +137,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         }
         self.serve_due(cx);
         if let Some(checkpoint) = self.errands.state.take() {
-            self.wiring.copies.want(Some(checkpoint));
+            self.ask_for_state(checkpoint, cx);
         }
         self.wiring.settle(cx.now.mono, self.group.mode());
     }

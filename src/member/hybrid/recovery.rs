@@ -25,9 +25,9 @@ use crate::member::{Config, ConfigError, Keys, RecoverError, State, log};
 use crate::pbft::{self, Checkpoint, Scope};
 use crate::time::{Instant, Now, Span};
 
-/// Long messages have few frames, because the loss of one frame delays the whole.
+/// A part of a state takes a round trip. A longer one would overflow the receive buffer of a socket.
 pub(super) fn sizes(config: &Config) -> Sizes {
-    let part = config.limits().chunk.saturating_mul(4).min(MESSAGE / 2);
+    let part = config.frame.saturating_mul(64).min(2 * PAYLOAD).min(MESSAGE / 2);
     Sizes { payload: DECREE.saturating_add(config.frame).min(PAYLOAD), part, whole: part }
 }
 
@@ -141,13 +141,15 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             );
         };
         config.check_keys()?;
+        now.wall.ok_or(RecoverError::NoWallClock)?;
         let limits = config.limits();
         // A group accepts some shorter logs, but may stall with them.
         if limits.runs < 16 || limits.entries < limits.entries_for_group() {
             return Err(ConfigError::Hybrid(group::ConfigError::LogTooShort).into());
         }
-        // A council keeps an answer for each client, each member and the operator.
-        if config.clients.len().saturating_add(limits.members) >= MOST.sessions {
+        // A council keeps an answer for good for each client that it has ever had, for each slot and for the operator.
+        let places = MOST.sessions.saturating_sub(limits.members) as u64;
+        if config.clients.iter().map(|it| it.0.number()).max().unwrap_or(0) >= places {
             return Err(ConfigError::Clients.into());
         }
         let seat = records

@@ -54,7 +54,7 @@ fn a_member_that_was_down_while_all_others_were_replaced_twice_follows_its_new_c
 }
 
 #[test]
-fn a_removed_member_hands_in_or_reports_its_unmerged_changes_before_it_has_left() {
+fn a_removed_member_reports_its_unmerged_changes_and_a_client_merges_them() {
     let group = &mut founded::<Full>(5, 1);
     group.hosts[0].sides = 2;
     group.run(Span::secs(5));
@@ -63,9 +63,11 @@ fn a_removed_member_hands_in_or_reports_its_unmerged_changes_before_it_has_left(
     change(group, &remove(1));
     group.hosts[0].sides = 1;
     group.run(Span::secs(30));
-    let told = &group.hosts[0].told;
-    let is_reported = told.iter().any(|it| matches!(it, Output::Orphaned(_)));
-    assert!(is_reported || member(group, 1).state().figures()[2] == 1, "{told:?}");
+    assert!(group.hosts[0].told.ends_with(&[Output::Orphaned(1), Output::Status(Status::Left)]));
+    let wanted = quorate::group::Mergeable::document(member(group, 1).state()).wanted();
+    let part = member(group, 0).orphans().unwrap().missing(&wanted, 500).unwrap();
+    assert_eq!(group.ask(0, &Request::Normal(Command::Merge(part.delta))), Ok(Outcome::Done(0)));
+    assert_reaches(group, 4, [0, 0, 1]);
 }
 
 #[test]

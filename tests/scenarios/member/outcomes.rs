@@ -39,7 +39,10 @@ fn the_operator_is_heard_after_the_clients_have_changed_often() {
         (Sandbox::<Full>::config(4).with_frame_size(60_000), TestKeys::of(9).unwrap());
     let group = &mut started(&without, 1);
     for round in 0..16 {
-        let ids = (0..256).map(|it| ClientId::new(2_000 + 256 * round + it));
+        let ids = (1..=256)
+            .map(|it| 256 * round + it)
+            .filter(|it| *it < 4_064 && !(1_001..=1_003).contains(it))
+            .map(ClientId::new);
         group.config =
             ids.clone().fold(without.clone(), |it, id| it.with_client(id, keys.public()));
         restart_all(group);
@@ -54,6 +57,12 @@ fn the_operator_is_heard_after_the_clients_have_changed_often() {
         });
         group.users.truncate(CLIENTS);
     }
+    let beyond = Sandbox::<Full>::new(
+        &without.with_client(ClientId::new(4_064), keys.public()),
+        Shop::default(),
+        1,
+    );
+    assert_eq!(beyond.err(), Some(quorate::member::ConfigError::Clients.into()));
     let add = Request::Add(quorate::id::NodeId::new(5), TestKeys::of(5).unwrap().public());
     assert_eq!(
         group.ask(OPERATOR, &add),

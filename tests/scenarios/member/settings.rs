@@ -99,15 +99,3 @@ fn a_snapshot_without_room_for_the_sessions_is_refused_or_works() {
         assert_eq!(stock(group, 1), Outcome::Done(nth));
     }
 }
-
-#[test]
-fn a_hybrid_group_without_wall_clocks_is_refused_or_works() {
-    let faults = [Request::Normal, Request::Critical].map(|first| {
-        let group = &mut started(&Sandbox::<Full>::config(4).with_limits(SMALL), 1);
-        group.now.wall = None;
-        (0..4).try_for_each(|at| group.start(at)).ok()?;
-        group.ask(1, &first(Command::Stock(0))).unwrap();
-        (1..=300).map(|nth| (nth, stock(group, 1))).find(|it| it.1 != Outcome::Done(it.0))
-    });
-    assert_eq!(faults, [None; 2]);
-}

@@ -68,7 +68,6 @@ fn a_member_fetches_a_long_state_while_the_group_is_in_use() {
         group.ask(0, &Request::Normal(Command::Like(format!("{nth:900}")))).unwrap();
     }
     group.start(3).unwrap();
-    // At rest, the 550 KB take 16 s.
     let end = group.now.mono.after(Span::secs(120));
     while member(group, 3).state().figures()[2] < 600 {
         assert!(group.now.mono < end, "it has applied {:?}", member(group, 3).applied());
