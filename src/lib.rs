@@ -99,6 +99,10 @@ pub mod __private {
         pub use crate::certificates::*;
     }
 
+    pub mod gate {
+        pub use crate::membership::gate::*;
+    }
+
     pub mod council {
         pub use crate::council::member::*;
     }

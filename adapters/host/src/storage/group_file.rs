@@ -5,8 +5,8 @@ use super::sealed;
 use crate::disk::transient::repeat;
 use crate::disk::{self, Disk};
 use crate::sorted::SortedMap;
-use crate::wire::introduction::Run;
-use quorate::id::{EntryId, Incarnation, NodeId};
+use quorate::__private::gate::{self, Remembered};
+use quorate::id::NodeId;
 use serde::{Deserialize, Serialize};
 use std::fmt::Debug;
 use std::path::Path;
@@ -30,14 +30,20 @@ pub(crate) struct Kept {
     pub(crate) outdated: Option<String>,
 }
 
-/// What a node remembers of a peer.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct Remembered {
-    pub(crate) incarnation: Incarnation,
-    /// Its greatest run.
-    pub(crate) run: Run,
-    /// The last entry that it is known to have stored.
-    pub(crate) last: EntryId,
+impl Kept {
+    pub(crate) fn of(kept: &gate::Kept, outdated: Option<String>) -> Self {
+        let peers = kept.peers.iter().map(|(node, it)| (*node, *it)).collect();
+        Self { identity: kept.identity, founders: kept.founders.to_vec(), peers, outdated }
+    }
+
+    pub(crate) fn for_gate(&self) -> gate::Kept {
+        let mut kept = gate::Kept { identity: self.identity, ..gate::Kept::default() };
+        let _ = kept.founders.extend(&self.founders);
+        for (node, it) in &self.peers {
+            let _ = kept.peers.insert(*node, *it);
+        }
+        kept
+    }
 }
 
 /// Writes the file of a node that begins a new group with this identity.

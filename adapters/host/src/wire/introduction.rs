@@ -8,8 +8,8 @@
 #[doc(hidden)]
 pub use crate::legacy::exports::introduction::*;
 
-use super::first_terms::FirstTerms;
 use super::protocol::{Hello, Welcome};
+use quorate::__private::gate::{self, FirstTerms};
 use quorate::id::{EntryId, Incarnation, Index, Members, NodeId, Slot, Term};
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
@@ -72,10 +72,20 @@ pub struct Description {
     pub last: EntryId,
 }
 
-/// How much a node has stored: its last entry, or index zero of its term if that is greater. A node that crashes
-/// while the leader of a new term replaces its entries may hold fewer than it acknowledged before.
-pub(crate) fn stored(term: Term, last: EntryId) -> EntryId {
-    last.max(EntryId { term, index: Index::ZERO })
+impl Description {
+    pub(crate) fn of(it: &gate::Description) -> Self {
+        let gate::Description { node, slot, identity, is_founded, run, last, .. } = *it;
+        let run = Run { starts: run.starts, number: run.number };
+        Self { node, slot, identity, is_founded, founders: it.founders.to_vec(), run, last }
+    }
+
+    pub(crate) fn for_gate(&self) -> gate::Description {
+        let Self { node, slot, identity, is_founded, run: Run { starts, number }, last, .. } =
+            *self;
+        let (mut founders, run) = (gate::Founders::new(), gate::Run { starts, number });
+        let _ = founders.extend(&self.founders);
+        gate::Description { node, slot, identity, is_founded, founders, run, last }
+    }
 }
 
 /// One run of a node, from its start to its end. Of two runs with the same data folder the later is greater.
@@ -116,6 +126,41 @@ pub enum Refusal {
     /// node gets this answer.
     #[doc(hidden)]
     OnlyAsked(Box<Standing>, Vec<MemberId>),
+}
+
+impl Refusal {
+    pub(crate) fn of(refusal: gate::Refusal) -> Self {
+        match refusal {
+            gate::Refusal::OtherGroup => Self::OtherGroup,
+            gate::Refusal::OtherFounders => Self::OtherFounders,
+            gate::Refusal::Outdated => Self::Outdated,
+            other => Self::Hello(welcome_of(other)),
+        }
+    }
+
+    pub(crate) fn for_gate(&self) -> gate::Refusal {
+        match *self {
+            Self::OtherGroup => gate::Refusal::OtherGroup,
+            Self::OtherFounders => gate::Refusal::OtherFounders,
+            Self::Outdated => gate::Refusal::Outdated,
+            Self::Hello(Welcome::NotThatNode { life }) => gate::Refusal::NotThatNode { life },
+            Self::Hello(Welcome::Departed) => gate::Refusal::Departed,
+            Self::Hello(Welcome::Outlived { by }) => gate::Refusal::Outlived { by },
+            Self::Hello(Welcome::OtherLife { known }) => gate::Refusal::OtherLife { known },
+            Self::Hello(_) | Self::OnlyAsked(..) => gate::Refusal::NotAMember,
+        }
+    }
+}
+
+/// A refusal as the answer to the old hello.
+pub(crate) fn welcome_of(refusal: gate::Refusal) -> Welcome {
+    match refusal {
+        gate::Refusal::NotThatNode { life } => Welcome::NotThatNode { life },
+        gate::Refusal::Departed => Welcome::Departed,
+        gate::Refusal::Outlived { by } => Welcome::Outlived { by },
+        gate::Refusal::OtherLife { known } => Welcome::OtherLife { known },
+        _ => Welcome::NotAMember,
+    }
 }
 
 /// How a node's group stands, for the decisions which of two groups goes on, and when a copy may vote.

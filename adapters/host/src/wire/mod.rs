@@ -4,7 +4,6 @@ pub mod address_book;
 pub(crate) mod bytes;
 pub mod degraded;
 pub mod diagnostics;
-pub(crate) mod first_terms;
 pub mod frame;
 pub(crate) mod generation;
 pub mod inbox;

@@ -1,34 +1,27 @@
 //! How the limits of a group's state travel between founders: as one more founder, whose number no node can have. So founders with
 //! other limits refuse each other, and the introductions of groups with the usual limits stay as they are.
 
+use quorate::__private::gate::LIMITS_MARK;
 use quorate::id::NodeId;
 use quorate::limits::{Limits, MOST};
-
-/// Numbers in configuration files are signed, so no node has this one or a greater one.
-const FIRST: u64 = 1 << 63;
 
 /// The founder that stands for these limits. None if they are the usual ones.
 pub(crate) fn founder_for(limits: &Limits) -> Option<NodeId> {
     let are_usual = (limits.sessions, limits.leases) == (MOST.sessions, MOST.leases);
-    let number = FIRST | (limits.sessions as u64) << 32 | limits.leases as u64;
+    let number = LIMITS_MARK | (limits.sessions as u64) << 32 | limits.leases as u64;
     (!are_usual).then(|| NodeId::new(number))
 }
 
 /// The founders that are nodes.
 pub(crate) fn nodes(founders: &[NodeId]) -> impl Iterator<Item = NodeId> {
-    founders.iter().copied().filter(|it| it.number() < FIRST)
+    founders.iter().copied().filter(|it| it.number() < LIMITS_MARK)
 }
 
 /// The limits that one of the founders stands for, as text.
 fn limits(founders: &[NodeId]) -> Option<String> {
-    let number = founders.iter().map(|it| it.number()).find(|it| *it >= FIRST)?;
+    let number = founders.iter().map(|it| it.number()).find(|it| *it >= LIMITS_MARK)?;
     let (sessions, leases) = (number >> 32 & 0x7fff_ffff, number & 0xffff_ffff);
     Some(format!(" with sessions = {sessions} and leases = {leases}"))
-}
-
-/// Whether two nodes have different limits.
-pub(crate) fn differ(one: &[NodeId], other: &[NodeId]) -> bool {
-    limits(one) != limits(other)
 }
 
 /// Founders as text, with the limits that one of them may stand for.

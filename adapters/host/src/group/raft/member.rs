@@ -13,18 +13,13 @@ use crate::wire::diagnostics::IDENTITY;
 use crate::wire::frame::{self, Kind};
 use crate::wire::protocol::{Ask, Reply, Request};
 use crate::wire::report::{KeyHashes, Report};
+use quorate::__private::gate::{CHECK, Quarantine, RECORD};
 use quorate::codec::digest;
 use quorate::id::{EntryId, GroupId, NodeId};
-use quorate::membership::roster::MemberId;
 use quorate::raft::Message;
 use quorate::replica::Output;
-use quorate::time::{Instant, Now, Span};
+use quorate::time::{Instant, Now};
 use std::ops::DerefMut;
-
-/// How often a founder that still asks the other founders checks their answers.
-const CHECK: Span = Span::millis(20);
-/// How often a leader records how much its followers have stored.
-const RECORD: Span = Span::millis(100);
 
 /// What a member needs beside the effects of its driver.
 pub(crate) trait Host: Io {
@@ -73,10 +68,7 @@ pub(crate) struct Participant<S: Service, M, H> {
     asks: Option<Instant>,
     /// Set if the replica receives messages meanwhile, but no request for a vote from a log that is older than this entry.
     follows: Option<EntryId>,
-    /// Until when the replica receives no messages because not all members have answered this node's introduction:
-    /// one of them may remember that its data is older than it was, and then it must not vote. Set in the first
-    /// turn.
-    introduces: Option<Option<Instant>>,
+    quarantine: Quarantine,
     /// When the record of the group is next updated.
     record_at: Instant,
     keys: KeyHashes,
@@ -87,19 +79,19 @@ pub(crate) struct Participant<S: Service, M, H> {
 impl<S: Service, M: Core<S>, H: Host> Participant<S, M, H> {
     /// The member of a node that starts.
     pub(crate) fn new(group: GroupId, mut driver: Driver<S, M>, mut host: H) -> Self {
-        if host.record().is_used() {
+        if host.record().gate.is_used() {
             driver.compare_first_entries();
         }
         host.members(driver.book());
         let asks = host.record().asks().then_some(Instant::ORIGIN);
-        let (follows, introduces, record_at) = (None, Some(None), Instant::ORIGIN);
+        let (follows, quarantine, record_at) = (None, Quarantine::Begins, Instant::ORIGIN);
         Self {
             driver,
             host,
             group,
             asks,
             follows,
-            introduces,
+            quarantine,
             record_at,
             keys: KeyHashes::new(),
             defers_tick: false,
@@ -159,7 +151,7 @@ impl<S: Service, M: Core<S>, H: Host> Participant<S, M, H> {
 
     fn handle(&mut self, now: Now, inbox: &mut Inbox<S>) -> Result<bool, Stopped> {
         // Another member may have said in an earlier run that this node must not run.
-        if (self.introduces == Some(None) || inbox.gone.is_some())
+        if (self.quarantine == Quarantine::Begins || inbox.gone.is_some())
             && let Some(why) = self.host.record().outdated()
         {
             return Err(Stopped::for_good(why));
@@ -189,7 +181,7 @@ impl<S: Service, M: Core<S>, H: Host> Participant<S, M, H> {
             events.push(event);
         }
         // Followers take a new leader's identity from its introduction. So no entry may leave on a connection that has a former one.
-        if self.host.record().take_change() {
+        if self.host.record().gate.take_change() {
             self.host.reconnect(self.driver.book());
         }
         self.driver.take(now, events.drain(..), &mut self.host);
@@ -224,14 +216,10 @@ impl<S: Service, M: Core<S>, H: Host> Participant<S, M, H> {
     /// Whether the replica may receive messages. After an election timeout it may, although a member that does not
     /// run has not answered.
     pub(crate) fn may_listen(&mut self, now: Now) -> bool {
-        if let Some(until) = &mut self.introduces {
-            let timeout = self.driver.replica().raft().config().election_timeout;
-            let until = *until.get_or_insert(now.mono.after(timeout));
-            if now.mono >= until || self.host.record().was_answered_by_all(self.driver.book()) {
-                self.introduces = None;
-            }
-        }
-        (self.asks.is_none() || self.follows.is_some()) && self.introduces.is_none()
+        let timeout = self.driver.replica().raft().config().election_timeout;
+        let by_all = || self.host.record().gate.was_answered_by_all(&self.driver.book().members);
+        self.quarantine.is_over(now.mono, timeout, by_all)
+            && (self.asks.is_none() || self.follows.is_some())
     }
 
     /// Whether this event would let the replica campaign, vote or acknowledge before it may.
@@ -259,18 +247,10 @@ impl<S: Service, M: Core<S>, H: Host> Participant<S, M, H> {
         frame.map(|it| self.host.reply(*connection, it)).is_some()
     }
 
-    /// Records how much the followers have stored, if this node leads. Call it before a handshake, so that a copy of a follower is
-    /// refused even if it lacks only the last entry that the follower has acknowledged.
+    /// Records how much the followers have stored, if this node leads. Call it before a handshake.
     pub(crate) fn note_stored(&mut self) {
         let (raft, book) = (self.driver.replica().raft(), self.driver.book());
-        let stored = raft.peers().filter_map(|(slot, peer)| {
-            let entry = book.entry(slot)?;
-            let id = MemberId { node: entry.node, incarnation: entry.incarnation? };
-            Some((id, EntryId::new(raft.log().term_at(peer.matched)?, peer.matched)))
-        });
-        if raft.leads() {
-            self.host.record().stored(stored);
-        }
+        self.host.record().decide(|gate| gate.note_stored(raft, &book.members));
     }
 
     /// Updates the record from time to time, and returns this node's address if others reach it at another one than the roster says.
@@ -289,24 +269,13 @@ impl<S: Service, M: Core<S>, H: Host> Participant<S, M, H> {
     /// Tells the record whether the group exists, and introduces this node again if its identity has changed.
     fn follow_identity(&mut self, now: Instant) {
         let raft = self.driver.replica().raft();
-        // A first leader's entries must not leave on a connection that it has introduced with another identity.
-        if raft.leads() && self.host.record().is_blank() {
+        if self.host.record().gate.leads_first(raft) {
             self.host.recall();
-            self.host.record().lead_first();
         }
         let mut record = self.host.record();
-        if raft.log().last() > EntryId::ZERO {
-            record.log_has_entries(|| {
-                let leader = raft.leader().filter(|slot| *slot != raft.config().me)?;
-                self.driver.book().entry(leader).map(|entry| entry.node)
-            });
-        }
-        if raft.leads() {
-            record.lead();
-        }
-        record.follow(raft.log().last(), raft.leader().is_some());
-        record.note_terms(now, self.driver.replica());
-        let (has_changed, newer) = (record.take_change(), record.take_newer());
+        record.decide(|gate| gate.follow(now, self.driver.replica(), &self.driver.book().members));
+        record.has_leader = raft.leader().is_some();
+        let (has_changed, newer) = (record.gate.take_change(), record.take_newer());
         let asks_others = record.take_change_of_inquiries();
         drop(record);
         if asks_others {

@@ -192,7 +192,7 @@ impl Out {
     pub(super) fn release(&mut self) {
         let Some(held) = self.held.take() else { return };
         held.iter().for_each(|(to, frame)| self.send(*to, frame));
-        self.held = self.wires.house.book.record().is_blank().then(Vec::new);
+        self.held = self.wires.house.book.record().gate.is_blank().then(Vec::new);
     }
 
     /// Takes the events that are about channels, and returns the others.
@@ -228,7 +228,7 @@ impl<S: Service, M: Core<S>> Work<S, M> {
     pub fn new(driver: Driver<S, M>, wires: Wires) -> Self {
         let (links, inquiries, clients) = (SortedMap::new(), SortedMap::new(), SortedMap::new());
         let (lacks_links, disk_is_gone, relink_at) = (false, false, Instant::ORIGIN);
-        let held = wires.house.book.record().is_blank().then(Vec::new);
+        let held = wires.house.book.record().gate.is_blank().then(Vec::new);
         let out =
             Out { wires, links, inquiries, lacks_links, clients, disk_is_gone, held, relink_at };
         Self(Participant::new(out.wires.house.group, driver, out))

@@ -107,7 +107,7 @@ impl<S: Service, M: Working<S>> RaftNode<S, M> {
 
     #[cold]
     fn tell_clients(&mut self, io: &mut Io) {
-        let me = self.member.host.record.me();
+        let me = &self.member.host.record.gate.me;
         if me.is_founded
             && me.identity.is_some()
             && let Some((clients, report)) = self.clients.take().zip(self.member.report())

@@ -1,21 +1,15 @@
 //! The address book of a node: which node has which slot, in which incarnation, and at which address.
 //!
-//! The book follows the roster in this node's log, committed or not. The configuration, which says which
-//! slots vote, takes effect in the same way. Both must speak of the same members: otherwise messages from the
-//! former member of a reassigned slot would count as the new member's. Before there is a roster, the entries
-//! come from the configuration file of a founder, or from the member that let this node join. An address in
-//! the node's own configuration file takes precedence over the one in the roster, because the node may have a
-//! route of its own.
-//!
-//! The book also decides for which slot a connecting member may speak ([`Book::identify`]). A member is
-//! identified by its node *and* its incarnation. A node that lost its disk and returns under its old number
-//! has forgotten its votes and acknowledgements, so it is refused and told why.
+//! The core's book decides who is a member. This one adds the addresses. An address in the node's own configuration file takes
+//! precedence over the one in the roster, because the node may have a route of its own.
 
+use super::introduction::welcome_of;
 use super::protocol::{Hello, Welcome};
+use quorate::__private::gate;
 use quorate::StateMachine;
 use quorate::id::{EntryId, Incarnation, Index, Members, NodeId, Slot};
+use quorate::membership::Address;
 use quorate::membership::roster::{MemberId, Roster};
-use quorate::membership::{Address, roster};
 use quorate::replica::Replica;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -47,22 +41,35 @@ pub struct Page {
     pub members: BTreeMap<Slot, Entry>,
 }
 
+impl Page {
+    fn of(page: &gate::Page<String>) -> Self {
+        let members = page.members.iter().map(|(slot, it)| {
+            let gate::Entry { node, incarnation, since, address, leaves } = it.clone();
+            (*slot, Entry { node, incarnation, since, address, leaves })
+        });
+        Self { as_of: page.as_of, belong: page.belong, members: members.collect() }
+    }
+
+    fn for_gate(&self) -> gate::Page<String> {
+        let mut members = quorate::bounded::Map::new();
+        for (slot, Entry { node, incarnation, since, address, leaves }) in self.members.clone() {
+            let _ = members.insert(slot, gate::Entry { node, incarnation, since, address, leaves });
+        }
+        gate::Page { as_of: self.as_of, belong: self.belong, members }
+    }
+}
+
 /// The address book of a node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Book {
-    me: MemberId,
-    slot: Slot,
-    since: Index,
+    pub(crate) members: gate::Book<String>,
     address: Address,
     /// Addresses from the configuration file. They take precedence.
     given: BTreeMap<NodeId, String>,
+    /// The page of `members`, in its public form.
     page: Page,
     /// The addresses in the roster.
     in_roster: BTreeMap<NodeId, Address>,
-    /// Members whose slot was assigned by an entry that this node's log lacks.
-    expected: BTreeMap<Slot, Entry>,
-    /// The last change of the roster, and the configuration, from which the page was made.
-    seen: Option<(Index, Members)>,
     /// The last applied entry that was saved with the page before the node started.
     pub(crate) applied: EntryId,
 }
@@ -75,19 +82,19 @@ impl Book {
         given: BTreeMap<NodeId, String>,
         page: Page,
     ) -> Self {
-        let (in_roster, expected) = (BTreeMap::new(), BTreeMap::new());
-        let (seen, applied) = (None, EntryId::ZERO);
-        Self { me, slot, since, address, given, page, in_roster, expected, seen, applied }
+        let (members, in_roster) =
+            (gate::Book::new((me, slot, since), page.for_gate()), BTreeMap::new());
+        Self { members, address, given, page, in_roster, applied: EntryId::ZERO }
     }
 
     /// This node.
     pub fn me(&self) -> MemberId {
-        self.me
+        self.members.me
     }
 
     /// This node's slot.
     pub fn slot(&self) -> Slot {
-        self.slot
+        self.members.slot
     }
 
     /// Where others reach this node.
@@ -108,29 +115,17 @@ impl Book {
     /// The other members that this node sends to: all but those that have left.
     pub fn others(&self) -> impl Iterator<Item = (Slot, &Entry)> {
         let members = self.page.members.iter().map(|(slot, entry)| (*slot, entry));
-        members.filter(|(slot, entry)| *slot != self.slot && !self.has_left(*slot, entry))
-    }
-
-    fn has_left(&self, slot: Slot, entry: &Entry) -> bool {
-        entry.leaves && !self.page.belong.contains(slot)
+        members.filter(|(slot, entry)| self.members.is_other(*slot, entry.leaves))
     }
 
     /// Whether this node has left the group, as far as it knows.
     pub fn have_left(&self) -> bool {
-        match self.page.members.get(&self.slot) {
-            Some(entry) => {
-                entry.incarnation == Some(self.me.incarnation) && self.has_left(self.slot, entry)
-            }
-            None => self.page.as_of >= self.since && self.since > Index::ZERO,
-        }
+        self.members.have_left()
     }
 
     /// Whether this incarnation of a node is the member at a slot, and has not left.
     pub fn is_member(&self, slot: Slot, id: MemberId) -> bool {
-        let is_it = |entry: &Entry| {
-            entry.node == id.node && entry.incarnation.is_none_or(|it| it == id.incarnation)
-        };
-        self.others().any(|(other, entry)| other == slot && is_it(entry))
+        self.members.is_member(slot, id)
     }
 
     /// The former name of [`is_member`](Book::is_member).
@@ -143,40 +138,18 @@ impl Book {
     /// about members was written or removed since the last call. Otherwise the log is read only if the
     /// replica has applied a change of the members.
     pub fn follow<S: StateMachine>(&mut self, replica: &Replica<S>, log_has_changed: bool) -> bool {
-        let (applied, belong) = belonging(replica);
-        // A node that has just joined may lack log entries that its book already reflects.
-        if replica.raft().log().last().index < self.page.as_of {
-            return false;
-        }
-        self.page.as_of = self.page.as_of.max(applied);
-        let seen = (replica.roster().changed(), belong);
-        if self.seen == Some(seen) && !log_has_changed {
-            return false;
-        }
-        self.seen = Some(seen);
-        let roster = replica.roster_of_log();
-        let addresses = roster.members().map(|(_, member)| (member.life.node, member.address));
-        self.in_roster = addresses.collect();
-        let mut page = self.page_for_others(&roster, self.page.as_of, belong);
-        // A restart forgets which removals are committed. The log still shows whose slot was vacated.
-        let configured = replica.raft().configuration().members();
-        for (slot, entry) in &mut page.members {
-            let is_listed = configured.contains(*slot) || roster.member(*slot).is_some();
-            entry.leaves |= !is_listed && entry.since < roster.changed();
-        }
-        self.expected.retain(|_, entry| entry.since > page.as_of);
-        for (slot, entry) in &self.expected {
-            if page.members.get(slot).is_none_or(|it| it.leaves && it.since < entry.since) {
-                page.members.insert(*slot, entry.clone());
+        let is_new = self.members.follow(replica, log_has_changed, written, |roster, page| {
+            self.in_roster = roster.members().map(|(_, it)| (it.life.node, it.address)).collect();
+            for (_, entry) in page.members.iter_mut() {
+                if let Some(given) = self.given.get(&entry.node) {
+                    entry.address.clone_from(given);
+                }
             }
+        });
+        self.page.as_of = self.members.page.as_of;
+        if is_new {
+            self.page = Page::of(&self.members.page);
         }
-        for entry in page.members.values_mut() {
-            if let Some(given) = self.given.get(&entry.node) {
-                entry.address.clone_from(given);
-            }
-        }
-        let is_new = page != self.page;
-        self.page = page;
         is_new
     }
 
@@ -185,51 +158,25 @@ impl Book {
         self.in_roster.get(&node).copied()
     }
 
-    /// The slot of a member that joined with an entry that this node's log lacks. Such a member may lead, and
-    /// then only it can send that entry. `is_proved` says that the member belongs to this node's group.
-    ///
-    /// The former owner of the slot may still count here, because a restart forgets that its removal was committed.
-    pub(crate) fn newer_member(&self, slot: Slot, since: Index, is_proved: bool) -> Option<Slot> {
-        let is_free = self.entry(slot).is_none_or(|entry| entry.leaves && entry.since < since);
-        (is_proved && is_free && slot != self.slot && since > self.page.as_of).then_some(slot)
-    }
-
-    /// Adds such a member, until the log contains its entry. Returns whether the book changed.
-    pub(crate) fn expect(&mut self, slot: Slot, entry: Entry) -> bool {
-        let is_new = entry.since > self.page.as_of && self.entry(slot) != Some(&entry);
-        if is_new {
-            self.expected.insert(slot, entry.clone());
-            self.page.members.insert(slot, entry);
-        }
+    /// Adds a member that joined with an entry that the log lacks. Returns whether the book changed.
+    pub(crate) fn expect(&mut self, slot: Slot, entry: gate::Entry<String>) -> bool {
+        let is_new = self.members.expect(slot, entry);
+        self.page = Page::of(&self.members.page);
         is_new
     }
 
     /// The content for other nodes: the roster, and the founders that have not connected yet. Addresses from
     /// this node's configuration file are left out, because they may work only here.
     pub fn page_for_others(&self, roster: &Roster, applied: Index, belong: Members) -> Page {
-        let entry = |member: &roster::Member| Entry {
-            node: member.life.node,
-            incarnation: Some(member.life.incarnation),
-            since: member.since,
-            address: written(member.address),
-            leaves: member.leaves,
-        };
-        let mut members: BTreeMap<_, _> =
-            roster.members().map(|(slot, member)| (slot, entry(member))).collect();
-        for slot in belong.iter() {
-            if let Some(known) = self.page.members.get(&slot) {
-                members.entry(slot).or_insert_with(|| known.clone());
-            }
-        }
-        Page { as_of: applied, belong, members }
+        Page::of(&self.members.page_for_others(roster, applied, belong, written))
     }
 
     /// The hello that this node sends when it connects to a member.
     pub fn hello(&self, to: Slot) -> Option<Hello> {
         let entry = self.entry(to)?;
         Some(Hello::Member {
-            from: self.me,
-            since: self.since,
+            from: self.members.me,
+            since: self.members.since,
             address: self.address,
             to: entry.node,
             incarnation: entry.incarnation,
@@ -247,33 +194,7 @@ impl Book {
         since: Index,
         (to, incarnation): (NodeId, Option<Incarnation>),
     ) -> Result<Slot, Welcome> {
-        if to != self.me.node || incarnation.is_some_and(|it| it != self.me.incarnation) {
-            return Err(Welcome::NotThatNode { life: self.me });
-        }
-        let of_node = self.page.members.iter().filter(|(_, entry)| entry.node == from.node);
-        // An earlier incarnation keeps its slot as long as it belongs to the group: its vote may be needed.
-        let is_here = |slot: Slot, entry: &Entry| {
-            entry.incarnation == Some(from.incarnation) && !self.has_left(slot, entry)
-        };
-        let known = of_node.max_by_key(|(slot, entry)| (is_here(**slot, entry), entry.incarnation));
-        match known {
-            Some((slot, entry)) if entry.incarnation == Some(from.incarnation) => {
-                if self.has_left(*slot, entry) { Err(Welcome::Departed) } else { Ok(*slot) }
-            }
-            // A founder's incarnation is unknown until it first connects, and then accepted.
-            Some((slot, Entry { incarnation: None, .. })) if since == Index::ZERO => Ok(*slot),
-            Some((_, entry)) if entry.incarnation > Some(from.incarnation) => {
-                Err(Welcome::Outlived { by: entry.incarnation.unwrap_or_default() })
-            }
-            // The new incarnation has not joined, or this node has not learned of it yet.
-            Some((_, entry)) => {
-                Err(Welcome::OtherLife { known: entry.incarnation.unwrap_or_default() })
-            }
-            // It had a slot, and was removed since.
-            None if since > Index::ZERO && self.page.as_of >= since => Err(Welcome::Departed),
-            None if since == Index::ZERO && self.page.as_of > Index::ZERO => Err(Welcome::Departed),
-            None => Err(Welcome::NotAMember),
-        }
+        self.members.identify(from, since, (to, incarnation)).map_err(welcome_of)
     }
 
     /// The former name of [`identify`](Book::identify).
@@ -294,10 +215,7 @@ impl Book {
 /// The index up to which a replica has applied its log, and the members of the configuration there or of any
 /// later one in its log. A member that is in none of them has certainly left.
 pub fn belonging<S: StateMachine>(replica: &Replica<S>) -> (Index, Members) {
-    let (applied, log) = (replica.applied().entry.index, replica.raft().log());
-    let later = log.configurations().filter(|it| it.at > applied);
-    let now = log.configuration_at(applied).members();
-    (applied, later.fold(now, |all, it| all.and(it.configuration.members())))
+    gate::belonging(replica)
 }
 
 /// A socket address in the form that the roster stores.

@@ -31,6 +31,11 @@ fn book() -> Book {
     Book::new(me, Address::default(), BTreeMap::new(), page)
 }
 
+fn change(book: &mut Book, change: impl FnOnce(&mut Page)) {
+    change(&mut book.page);
+    book.members.page = book.page.for_gate();
+}
+
 fn identify(book: &Book, from: MemberId, since: u64) -> Result<Slot, Welcome> {
     book.identify(from, Index::new(since), (NodeId::new(1), Some(Incarnation::new(10))))
 }
@@ -66,13 +71,13 @@ fn a_removed_member_is_refused_as_departed_and_an_unknown_one_as_no_member() {
     );
     assert_eq!(identify(&book, member_id(9, 60), 0), Err(Welcome::Departed), "a former founder");
     let leaves = |entry: &mut Entry| entry.leaves = true;
-    book.page.members.get_mut(&Slot::new(3)).into_iter().for_each(leaves);
+    change(&mut book, |page| page.members.get_mut(&Slot::new(3)).into_iter().for_each(leaves));
     assert_eq!(
         identify(&book, member_id(4, 50), 20),
         Ok(Slot::new(3)),
         "it still belongs to the group"
     );
-    book.page.belong = Members::first(3);
+    change(&mut book, |page| page.belong = Members::first(3));
     assert_eq!(identify(&book, member_id(4, 50), 20), Err(Welcome::Departed));
     assert_eq!(book.others().map(|(slot, _)| slot.number()).collect::<Vec<_>>(), [1, 2]);
 }
@@ -80,11 +85,13 @@ fn a_removed_member_is_refused_as_departed_and_an_unknown_one_as_no_member() {
 #[test]
 fn an_incarnation_that_is_being_replaced_is_accepted_until_it_has_left() {
     let mut book = book();
-    book.page.members.get_mut(&Slot::new(3)).into_iter().for_each(|old| old.leaves = true);
-    book.page.members.insert(Slot::new(4), entry(4, Some(60), 25));
+    change(&mut book, |page| {
+        page.members.get_mut(&Slot::new(3)).into_iter().for_each(|old| old.leaves = true)
+    });
+    change(&mut book, |page| drop(page.members.insert(Slot::new(4), entry(4, Some(60), 25))));
     assert_eq!(identify(&book, member_id(4, 50), 20), Ok(Slot::new(3)), "its vote may be needed");
     assert_eq!(identify(&book, member_id(4, 60), 25), Ok(Slot::new(4)));
-    book.page.belong = Members::first(3).with(Slot::new(4));
+    change(&mut book, |page| page.belong = Members::first(3).with(Slot::new(4)));
     let by = Incarnation::new(60);
     assert_eq!(identify(&book, member_id(4, 50), 20), Err(Welcome::Outlived { by }));
 }
@@ -92,10 +99,12 @@ fn an_incarnation_that_is_being_replaced_is_accepted_until_it_has_left() {
 #[test]
 fn the_next_owner_of_a_slot_is_accepted_before_the_removal_of_the_last_one_is_applied() {
     let (mut book, slot, since) = (book(), Slot::new(3), Index::new(35));
-    assert_eq!(book.newer_member(slot, since, true), None, "node 4 stays");
-    book.page.members.get_mut(&slot).into_iter().for_each(|old| old.leaves = true);
-    assert_eq!(book.newer_member(slot, since, true), Some(slot));
-    assert_eq!(book.newer_member(slot, since, false), None, "it may be of another group");
+    assert_eq!(book.members.newer_member(slot, since, true), None, "node 4 stays");
+    change(&mut book, |page| {
+        page.members.get_mut(&slot).into_iter().for_each(|old| old.leaves = true)
+    });
+    assert_eq!(book.members.newer_member(slot, since, true), Some(slot));
+    assert_eq!(book.members.newer_member(slot, since, false), None, "it may be of another group");
 }
 
 #[test]

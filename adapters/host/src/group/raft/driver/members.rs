@@ -7,6 +7,7 @@ use crate::group::raft_member::{Caller, WaitsFor};
 use crate::service::Service;
 use crate::wire::address_book;
 use crate::wire::protocol::ReplyBody;
+use quorate::__private::gate;
 use quorate::Refused;
 use quorate::id::{Incarnation, NodeId, Slot};
 use quorate::membership::Address;
@@ -54,7 +55,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     }
 
     /// Adds a member to the address book that joined with an entry that this node's log lacks.
-    pub(crate) fn expect(&mut self, slot: Slot, entry: address_book::Entry, io: &mut impl Io) {
+    pub(crate) fn expect(&mut self, slot: Slot, entry: gate::Entry<String>, io: &mut impl Io) {
         if self.book.expect(slot, entry) {
             io.members(&self.book);
         }
@@ -81,8 +82,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         else {
             return ReplyBody::Busy("the node has just connected; ask again".to_owned());
         };
-        // Lower than every incarnation that a data folder gets.
-        let id = MemberId { node, incarnation: Incarnation::new(1) };
+        let id = MemberId { node, incarnation: gate::ABSENT };
         let address = address.unwrap_or_default();
         let input = Input::Admit { life: id, address, founder: Some(slot), replaces: None };
         match self.feed(now, input, io) {

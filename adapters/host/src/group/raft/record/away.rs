@@ -74,7 +74,7 @@ impl GroupRecord {
 
     fn log_link(&mut self, ends: &Ends, reason: &'static str, text: impl FnOnce(String) -> String) {
         let text = text(format!("node {} at {}", ends.to, ends.address));
-        self.to_log.push(Line::new(Level::Warn, text).because(reason).by(self.me.node.node));
+        self.to_log.push(Line::new(Level::Warn, text).because(reason).by(self.gate.me.node.node));
     }
 }
 

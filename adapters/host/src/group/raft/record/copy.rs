@@ -98,7 +98,7 @@ impl GroupRecord {
         if missing.is_empty() && !is_alone && copied.trial.take().is_some() {
             let line = format!("{} {PASSED}", copied.folder.display());
             // The wait for the introductions begins.
-            (copied.began, self.has_changed) = (Some(now), true);
+            (copied.began, self.gate.has_changed) = (Some(now), true);
             self.say(&line);
             return Founding::Asks;
         }
@@ -124,7 +124,7 @@ impl GroupRecord {
                 }
             };
             let line = format!("{} is a copy, and {why}", copied.folder.display());
-            (self.copied, self.asks_others) = (None, true);
+            (self.copied, self.gate.asks_others) = (None, true);
             self.say(&line);
             return Founding::TakesPart;
         };
@@ -133,7 +133,7 @@ impl GroupRecord {
             let line = format!(
                 "{folder} is a copy, so this node takes no part until {until}; {IF_NEWEST}"
             );
-            self.log(self.me.node.node, line);
+            self.log(self.gate.me.node.node, line);
         }
         verdict
     }

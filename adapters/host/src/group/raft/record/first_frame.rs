@@ -3,10 +3,11 @@
 use super::{Ends, GroupRecord};
 use crate::config::Config;
 use crate::wire::address_book::{Book, Entry, address_of, socket_of};
-use crate::wire::introduction::{Answer, Description, FirstFrame, Refusal, Run, stored};
+use crate::wire::introduction::{Answer, Description, FirstFrame, Refusal, Run};
 use crate::wire::protocol::{Hello, Welcome};
 use crate::wire::report::{KeyHashes, Listed, Report};
 use crate::wire::state_limits::founder_for;
+use quorate::__private::gate::stored;
 use quorate::codec::digest;
 use quorate::id::Slot;
 use quorate::id::{EntryId, Incarnation, Index, NodeId, Term};
@@ -98,7 +99,7 @@ impl GroupRecord {
             last: stored(term, last),
         };
         let mut record = Self::open(file, since, me);
-        record.follow(last, false);
+        record.gate.note_last(last);
         record
     }
 
@@ -143,7 +144,7 @@ impl GroupRecord {
         });
         let refusal = identified.as_ref().err().cloned();
         let answer = match (description, refusal) {
-            (Some(_), refusal) => FirstAnswer::Answer(Answer { by: self.me.clone(), refusal }),
+            (Some(_), refusal) => FirstAnswer::Answer(Answer { by: self.me(), refusal }),
             (None, None) => FirstAnswer::Welcome(Welcome::Here { node: book.me().node }),
             (None, Some(Refusal::Hello(welcome))) => FirstAnswer::Welcome(welcome),
             (None, Some(_)) => FirstAnswer::Welcome(Welcome::NotAMember),
@@ -165,7 +166,7 @@ impl GroupRecord {
             *address = address_of(reachable(socket_of(*address), local));
             self.reached_others_from(*address);
         }
-        if is_old { hello.into() } else { FirstFrame::Introduction(hello, self.me.clone()) }
+        if is_old { hello.into() } else { FirstFrame::Introduction(hello, self.me()) }
     }
 
     /// Where a member said that it can be reached, when it last connected to this node or else to the leader. It may have moved since
@@ -185,7 +186,7 @@ impl GroupRecord {
 
     /// Forgets where nodes were reached that are no members any more.
     pub(crate) fn keep_moves_of(&mut self, book: &Book) {
-        self.moved.retain(|node, _| super::names(book, *node));
+        self.moved.retain(|node, _| book.members.names(*node));
     }
 
     /// The address at which this node reaches a member, if that is not the one in the address book.
@@ -195,9 +196,9 @@ impl GroupRecord {
 
     /// What the node tells a client about its group. `None` if it keeps no identity.
     pub(crate) fn report(&self, book: &Book, keys: &KeyHashes, last: Index) -> Option<Report> {
-        let own = &self.me;
+        let own = &self.gate.me;
         let identity = match keys.is_empty() {
-            true if !self.is_used => return None,
+            true if !self.gate.is_used() => return None,
             // A founder that still asks the others has only a proposal.
             true => own.identity.filter(|_| own.is_founded),
             // No member can be trusted to draw a number, so the keys are the identity.

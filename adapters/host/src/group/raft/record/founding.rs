@@ -1,17 +1,16 @@
-//! Whether a founder with an empty log may found the group, or take part in it.
+//! What a node that starts waits for, and the words for why a founder founds nothing.
 
 use super::GroupRecord;
 use crate::wire::address_book::Book;
+use crate::wire::introduction::Refusal;
+use crate::wire::protocol::Welcome;
+use quorate::__private::gate::{Objection, Verdict};
 use quorate::id::{EntryId, NodeId};
 use quorate::time::{Instant, Span};
 use std::fmt::Debug;
 
-/// How long a founder waits for the other founders once a majority of them has accepted it.
-pub(super) const PATIENCE: Span = Span::secs(3);
 /// After what time a founder that waits says for which others.
 pub(super) const WARNING: Span = Span::secs(2);
-/// How long the only founder of a group waits for nodes that count it as a founder of theirs.
-pub(super) const ALONE: Span = Span::millis(400);
 
 /// Whether a founder may found the group or take part in it.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -26,14 +25,6 @@ pub(crate) enum Founding {
     Refused(String),
 }
 
-/// The answers to a founder that asks.
-#[derive(Default, Debug)]
-pub(super) struct Poll {
-    pub(super) began: Option<Instant>,
-    pub(super) accepted: Vec<NodeId>,
-    refused: Option<String>,
-}
-
 impl GroupRecord {
     /// How far a node that has started may take part in its group now. Its durable log ends with `last`.
     pub(crate) fn admission(&mut self, now: Instant, book: &Book, last: EntryId) -> Founding {
@@ -46,35 +37,21 @@ impl GroupRecord {
 
     /// Whether a founder may take part in its group now.
     pub(super) fn founding(&mut self, now: Instant, book: &Book) -> Founding {
-        let Some(asks) = &mut self.asks else { return Founding::TakesPart };
-        if let Some(why) = &asks.refused {
-            return Founding::Refused(why.clone());
-        }
-        if self.me.is_founded {
-            // A member of an existing group has accepted this node.
-            self.asks = None;
-            return Founding::TakesPart;
-        }
-        let waited = now.since(*asks.began.get_or_insert(now));
-        let others = book.others().count();
-        let is_majority = (asks.accepted.len() + 1) * 2 > others + 1;
-        let may = match others {
-            0 => waited >= ALONE,
-            _ => asks.accepted.len() >= others || (is_majority && waited >= PATIENCE),
-        };
-        if !may {
-            if waited >= WARNING {
-                self.log_missing(book);
+        match self.gate.founding(now, &book.members) {
+            Verdict::TakesPart => Founding::TakesPart,
+            Verdict::Refused(_) => Founding::Refused(self.objection.clone().unwrap_or_default()),
+            Verdict::Asks { waited } => {
+                if waited >= WARNING {
+                    self.log_missing(book);
+                }
+                Founding::Asks
             }
-            return Founding::Asks;
         }
-        self.asks = None;
-        Founding::TakesPart
     }
 
     /// Logs which founders have not accepted this one yet.
     fn log_missing(&mut self, book: &Book) {
-        let has_accepted = |node| self.asks.as_ref().is_some_and(|it| it.accepted.contains(&node));
+        let has_accepted = |node| self.gate.is_accepted_by(node);
         let missing: Vec<_> = book.others().filter(|(_, it)| !has_accepted(it.node)).collect();
         for (_, entry) in missing {
             let (node, address) = (entry.node, &entry.address);
@@ -85,10 +62,20 @@ impl GroupRecord {
         }
     }
 
-    pub(super) fn refuse_to_found(&mut self, why: String) {
-        if let Some(asks) = &mut self.asks {
-            asks.refused.get_or_insert(why);
-        }
+    /// Words the gate's first objection, right after a frame of this node has raised it.
+    pub(super) fn word_objection(&mut self, node: NodeId) {
+        self.objection = Some(match self.gate.objection().filter(|_| self.objection.is_none()) {
+            Some(Objection::KnownAs(known)) => {
+                let why = self.explain(None, &Refusal::Hello(Welcome::OtherLife { known }));
+                format!("node {node}: {why}")
+            }
+            Some(Objection::Unnamed) => format!(
+                "node {node} counts this node among the founders of its group, but the configuration file of this node does not \
+                 name node {node}; make the files of all founders name the same members"
+            ),
+            Some(Objection::TwoNodes) => two_nodes(node),
+            Some(Objection::Refused(_)) | None => return,
+        });
     }
 }
 

@@ -1,41 +1,38 @@
 //! Whom a node asks how they stand, beside its connections to the members: [suspects](super::rivals), founders that may have
-//! [gone on without it](super::overtaken), and all members while its data folder is a [copy](super::copy).
+//! gone on without it, and all members while its data folder is a [copy](super::copy).
 
-use super::{Ends, GroupRecord, NoLink, RUNS_WITH_OLDER, is_older, names};
+use super::{Ends, GroupRecord, NoLink, RUNS_WITH_OLDER, written};
 use crate::sorted::SortedMap;
 use crate::wire::address_book::Book;
 use crate::wire::introduction::{Answer, Description, Refusal, Standing};
 use crate::wire::protocol::Welcome;
-use quorate::id::{EntryId, Index, NodeId};
+use quorate::__private::gate::Progress;
+use quorate::id::{Index, NodeId};
 
 impl GroupRecord {
-    /// Records the end of the node's log, and whether the node knows a leader.
-    pub(crate) fn follow(&mut self, last: EntryId, has_leader: bool) {
-        self.reached = self.reached.max(last.index);
-        (self.last, self.has_leader) = (last, has_leader);
-    }
-
     /// The nodes to ask, with their addresses.
     pub(crate) fn inquiries(&self, book: &Book) -> SortedMap<NodeId, String> {
         let members = book.others().filter(|_| self.copied.is_some());
         let members = members.map(|(_, it)| (it.node, it.address.clone()));
-        members.chain(self.suspects(book)).chain(self.overtaking(book)).collect()
+        let ahead = self.gate.overtaking(&book.members).map(|it| (it.node, it.address.clone()));
+        members.chain(self.suspects(book)).chain(ahead).collect()
     }
 
     /// Whether these may have changed, although the members have not.
     pub(crate) fn take_change_of_inquiries(&mut self) -> bool {
-        std::mem::take(&mut self.asks_others)
+        std::mem::take(&mut self.gate.asks_others)
     }
 
     /// What this node answers to another one that only asks. It records nothing, but tells a copy that it would refuse it.
     pub(super) fn answer_inquiry(&mut self, book: &Book, peer: &Description) -> Refusal {
         let node = peer.node.node;
-        let known = self.kept.peers.get(&node).filter(|it| it.incarnation == peer.node.incarnation);
-        if self.is_of_group(peer) && known.is_some_and(|it| is_older(peer, it)) {
+        let peer = peer.for_gate();
+        if self.gate.is_of_group(&peer) && self.gate.remembers_more(&peer) {
             self.log(node, format!("node {node} is refused: it {RUNS_WITH_OLDER}"));
             return Refusal::Outdated;
         }
-        Refusal::OnlyAsked(Box::new(self.standing(book)), self.known_members(book))
+        let known = self.gate.known_members(&book.members).collect();
+        Refusal::OnlyAsked(Box::new(self.standing(book)), known)
     }
 
     /// What the answer to an inquiry means. The connection is of no further use.
@@ -43,16 +40,25 @@ impl GroupRecord {
         let peer = &answer.by;
         let standing = match &answer.refusal {
             Some(Refusal::OnlyAsked(standing, known)) => {
-                if peer.node.node == ends.to {
-                    self.follow_founders(book, (peer, standing), known);
+                let Standing { last, has_applied, applied_term, first_terms, .. } = **standing;
+                let by =
+                    (&peer.for_gate(), &Progress { last, has_applied, applied_term, first_terms });
+                if peer.node.node == ends.to
+                    && self.decide(|gate| gate.follow_founders(&book.members, by, known))
+                {
+                    self.say(&format!(
+                        "the other founders went on without the first entries of this node, so it takes their identity {}",
+                        written(peer.identity.unwrap_or_default())
+                    ));
                 }
                 Some(**standing)
             }
             _ => None,
         };
-        let is_member = peer.node.node == ends.to && peer.identity == self.me.identity;
+        let is_member = peer.node.node == ends.to && peer.identity == self.gate.me.identity;
         if let Some(copied) = self.copied.as_mut().filter(|_| is_member) {
-            if standing.is_some_and(|it| it.last > self.last && has_unknown_member(book, it)) {
+            let last = self.gate.progress(&book.members).last;
+            if standing.is_some_and(|it| it.last > last && has_unknown_member(book, it)) {
                 let why = "it has a member that joined after this copy was made; the copy waits until that member connects";
                 return NoLink::Misfit(why.to_owned());
             }
@@ -62,7 +68,7 @@ impl GroupRecord {
             self.away.remove(&ends.to);
         }
         match self.hear_suspect(book, ends, (peer, standing)) {
-            NoLink::Silent if self.is_on_trial() && names(book, ends.to) => {
+            NoLink::Silent if self.is_on_trial() && book.members.names(ends.to) => {
                 self.hear_on_trial(book, ends, answer)
             }
             other => other,
@@ -77,15 +83,18 @@ impl GroupRecord {
             _ if peer.node.node != ends.to || !is_meant => {
                 Some(Refusal::Hello(Welcome::NotThatNode { life: peer.node }))
             }
-            Some(Refusal::OnlyAsked(..)) | None => self.compare(book, Some(peer), true).err(),
+            Some(Refusal::OnlyAsked(..)) | None => self
+                .gate
+                .compare(&book.members, Some(&peer.for_gate()), true)
+                .err()
+                .map(Refusal::of),
             refusal => refusal.clone(),
         };
         if let Some(Err(why)) = refusal.map(|it| self.refused(book, ends, Some(peer), &it)) {
             return why;
         }
         // The copy would refuse that member after the trial, and then wait for it.
-        let known = self.kept.peers.get(&ends.to);
-        if known.is_some_and(|it| it.incarnation == peer.node.incarnation && is_older(peer, it)) {
+        if self.gate.remembers_more(&peer.for_gate()) {
             return NoLink::Misfit(format!("it {RUNS_WITH_OLDER}"));
         }
         self.copied.iter_mut().for_each(|it| it.consent(ends.to));

@@ -18,7 +18,7 @@ pub(super) const RUNS_WITH_OLDER: &str =
 impl GroupRecord {
     /// A refusal as one line, with what to do. It follows the name of the node that refused.
     pub(super) fn explain(&self, by: Option<&Description>, refusal: &Refusal) -> String {
-        let asks = self.asks.is_some();
+        let asks = self.gate.asks();
         let number = |identity: Option<u64>| identity.map_or("unknown".to_owned(), written);
         match refusal {
             Refusal::OtherGroup => format!(
@@ -26,10 +26,10 @@ impl GroupRecord {
                  or restored without this node, let it join with an empty data folder; otherwise give each group a \
                  number of its own, and check the address",
                 number(by.and_then(|by| by.identity)),
-                number(self.me.identity)
+                number(self.gate.me.identity)
             ),
-            Refusal::OtherFounders if self.me.is_founded && by.is_some_and(|by| by.is_founded) => {
-                crate::wire::state_limits::of_joined(by.map_or(&[], |by| &by.founders), &self.me.founders)
+            Refusal::OtherFounders if self.gate.me.is_founded && by.is_some_and(|by| by.is_founded) => {
+                crate::wire::state_limits::of_joined(by.map_or(&[], |by| &by.founders), &self.gate.me.founders)
             }
             Refusal::OnlyAsked(..) => "it refuses this node".to_owned(),
             Refusal::OtherFounders => {
@@ -37,7 +37,7 @@ impl GroupRecord {
                     "its configuration file names the founders {}, and the file of this node {}; make them \
                      equal",
                     by.map_or_else(String::new, |by| crate::wire::state_limits::written(&by.founders)),
-                    crate::wire::state_limits::written(&self.me.founders)
+                    crate::wire::state_limits::written(&self.gate.me.founders)
                 )
             }
             Refusal::Outdated => "it remembers a later run of this node, so the data folder is a copy or was \
@@ -102,7 +102,7 @@ impl GroupRecord {
 
     /// Logs a line that an operator should look at.
     pub(crate) fn say(&mut self, line: &str) {
-        self.to_log.push(Line::new(Level::Warn, line).by(self.me.node.node));
+        self.to_log.push(Line::new(Level::Warn, line).by(self.gate.me.node.node));
     }
 }
 

@@ -1,11 +1,12 @@
 use super::*;
-use crate::wire::address_book::Page;
+use crate::wire::address_book::{Book, Entry, Page};
 use crate::wire::introduction::Answer;
-use crate::wire::introduction::stored;
+use crate::wire::introduction::Run;
 use crate::wire::protocol::{Hello, Welcome};
 use crate::wire::state_limits;
+use quorate::__private::gate::{self, stored};
 use quorate::id::Incarnation;
-use quorate::id::{GroupId, Members, Term};
+use quorate::id::{EntryId, GroupId, Members, Term};
 use quorate::time::{Instant, Span};
 use std::collections::BTreeMap;
 
@@ -52,7 +53,7 @@ fn node(id: u64, founders: &[u64], known: Option<u64>, incarnation: u64, identit
     let book = Book::new((me, slot, Index::ZERO), Address::default(), BTreeMap::new(), page);
     let mut record = GroupRecord::open(None, Index::ZERO, description);
     if known.is_some() {
-        record.lead();
+        record.decide(Gate::lead);
     }
     Node { record, book }
 }
@@ -68,8 +69,8 @@ fn connect(from: &mut Node, to: &mut Node) -> Result<(), NoLink> {
         to: there,
         address: entry.address.clone(),
     };
-    let received = to.record.receive(&to.book, &ends.hello, Some(from.record.me()));
-    let answer = Answer { by: to.record.me().clone(), refusal: received.err() };
+    let received = to.record.receive(&to.book, &ends.hello, Some(&from.record.me()));
+    let answer = Answer { by: to.record.me(), refusal: received.err() };
     from.record.hear(&from.book, &ends, &answer)
 }
 
@@ -195,8 +196,8 @@ fn a_copy_of_a_data_folder_and_older_data_are_refused() {
     let mut peer = node(1, &ALL, Some(7), 7, 10);
     let mut run = |starts, number, last| {
         let mut node = node(2, &ALL, Some(7), 7, 10);
-        node.record.me.run = Run { starts, number };
-        node.record.me.last = EntryId::new(Term::new(1), Index::new(last));
+        node.record.gate.me.run = gate::Run { starts, number };
+        node.record.gate.me.last = EntryId::new(Term::new(1), Index::new(last));
         connect(&mut node, &mut peer).map_err(|_| ())
     };
     assert_eq!(run(2, 5, 9), Ok(()));
@@ -206,10 +207,11 @@ fn a_copy_of_a_data_folder_and_older_data_are_refused() {
     assert_eq!(run(3, 1, 12), Ok(()));
     assert_eq!(run(4, 1, 11), Err(()), "it has lost entries");
     peer.record
+        .gate
         .stored(std::iter::once((member_id(2, 7), EntryId::new(Term::new(1), Index::new(20)))));
     let mut older = node(2, &ALL, Some(7), 7, 10);
-    older.record.me.run = Run { starts: 5, number: 1 };
-    older.record.me.last = EntryId::new(Term::new(1), Index::new(19));
+    older.record.gate.me.run = gate::Run { starts: 5, number: 1 };
+    older.record.gate.me.last = EntryId::new(Term::new(1), Index::new(19));
     let ended = connect(&mut older, &mut peer);
     assert!(
         matches!(ended, Err(NoLink::Over(_))),
@@ -225,14 +227,14 @@ fn a_member_that_crashed_while_its_entries_were_replaced_is_accepted() {
     let entry = |term, index| EntryId::new(Term::new(term), Index::new(index));
     let mut member = node(2, &ALL, Some(7), 7, 10);
     assert!(connect(&mut member, &mut peer).is_ok());
-    peer.record.stored(std::iter::once((member_id(2, 7), entry(3, 20))));
+    peer.record.gate.stored(std::iter::once((member_id(2, 7), entry(3, 20))));
     // The leader of term 5 had an entry of term 2 where this member had those of term 3.
-    member.record.me.run = Run { starts: 2, number: 1 };
-    member.record.me.last = stored(Term::new(5), entry(2, 11));
+    member.record.gate.me.run = gate::Run { starts: 2, number: 1 };
+    member.record.gate.me.last = stored(Term::new(5), entry(2, 11));
     assert!(connect(&mut member, &mut peer).is_ok());
     // Older data has an older term, or the same term and fewer entries.
-    member.record.me.run = Run { starts: 3, number: 1 };
-    member.record.me.last = stored(Term::new(4), entry(2, 11));
+    member.record.gate.me.run = gate::Run { starts: 3, number: 1 };
+    member.record.gate.me.last = stored(Term::new(4), entry(2, 11));
     assert!(connect(&mut member, &mut peer).is_err());
 }
 
@@ -245,7 +247,7 @@ fn founders_with_other_limits_of_the_state_refuse_each_other() {
     assert_eq!(limits(4_096, 16_384), None, "the usual ones change no introduction");
     let with = |id, mark: Option<NodeId>| {
         let mut node = node(id, &ALL, None, 7, id);
-        node.record.me.founders.extend(mark);
+        node.record.gate.me.founders.extend(mark.as_slice()).unwrap();
         node
     };
     let [mut a, mut b, mut c] = [with(1, limits(8, 16)), with(2, limits(8, 8)), with(3, None)];
@@ -259,7 +261,7 @@ fn founders_with_other_limits_of_the_state_refuse_each_other() {
     assert!(connect(&mut a, &mut same).is_ok());
 
     let [mut member, mut joined] = [1, 2].map(|id| node(id, &ALL, Some(7), 7, 5));
-    joined.record.me.founders.extend(limits(8, 2));
+    joined.record.gate.me.founders.extend(limits(8, 2).as_slice()).unwrap();
     let why = misfit(connect(&mut joined, &mut member));
     assert!(why.contains("and this node with sessions = 8 and leases = 2"), "{why}");
 }
@@ -296,12 +298,12 @@ fn founders_that_start_one_after_another_take_the_identity_of_their_leader() {
     assert_eq!(founding(&mut b, 1), Founding::Asks);
     assert_eq!(founding(&mut a, 3), Founding::TakesPart);
     // Node 4 has the smallest number. It reaches node 2 before node 1 answers, and node 1 leads meanwhile.
-    a.record.log_has_entries(|| None);
+    a.record.gate.log_has_entries(|| None);
     connect(&mut d, &mut b).unwrap();
     connect(&mut e, &mut b).unwrap();
     for follower in [&mut b, &mut c, &mut d, &mut e] {
         connect(&mut a, follower).unwrap();
-        follower.record.log_has_entries(|| Some(NodeId::new(1)));
+        follower.record.gate.log_has_entries(|| Some(NodeId::new(1)));
         assert_eq!(follower.record.me().identity, a.record.me().identity);
     }
     assert_eq!(a.record.me().identity, Some(20));
@@ -325,14 +327,14 @@ fn a_lagging_member_accepts_one_that_joined_later_if_it_is_of_the_same_group() {
     // Node 2 lost its disk and came back in slot 5, with an entry that node 1 lacks.
     let me = (member_id(2, 9), Slot::new(5), Index::new(40));
     newer.book = Book::new(me, Address::default(), BTreeMap::new(), newer.book.page().clone());
-    (newer.record.me.node, newer.record.me.slot) = (me.0, me.1);
+    (newer.record.gate.me.node, newer.record.gate.me.slot) = (me.0, me.1);
     connect(&mut newer, &mut lagging).unwrap();
     let expected = lagging.record.take_newer().unwrap();
     assert_eq!(expected[&me.1].incarnation, Some(me.0.incarnation));
     assert!(lagging.book.expect(me.1, expected[&me.1].clone()));
     assert!(lagging.book.hello(me.1).is_some(), "the lagging member can answer the leader");
 
-    newer.record.me.identity = Some(11);
+    newer.record.gate.me.identity = Some(11);
     assert!(connect(&mut newer, &mut node(1, &ALL, Some(7), 7, 10)).is_err(), "another group");
 }
 
@@ -345,7 +347,7 @@ fn connect_and_ask(from: &mut Node, to: &mut Node) {
 fn ask(from: &mut Node, to: &mut Node) {
     let (by, address) = (to.record.described(), String::new());
     let ends = Ends { group: GroupId::new(1), hello: Hello::Client, to: by.node.node, address };
-    let refusal = Some(to.record.answer_inquiry(&to.book, &from.record.me));
+    let refusal = Some(to.record.answer_inquiry(&to.book, &from.record.me()));
     assert_eq!(from.record.hear(&from.book, &ends, &Answer { by, refusal }), Err(NoLink::Silent));
 }
 
@@ -353,10 +355,10 @@ fn ask(from: &mut Node, to: &mut Node) {
 fn a_copy_needs_every_member_and_then_the_newest_entry_that_one_of_them_has() {
     let [mut a, mut b, mut c] = [1, 2, 3].map(|id| node(id, &ALL, Some(7), 7, 50));
     let entry = |index| EntryId::new(Term::new(1), Index::new(index));
-    let (own, newest) = (a.record.me.last, entry(12));
+    let (own, newest) = (a.record.gate.me.last, entry(12));
     // Node 2 has got the entry since it started.
-    b.record.follow(newest, false);
-    c.record.follow(own, false);
+    b.record.gate.note_last(newest);
+    c.record.gate.note_last(own);
     let folder = tempfile::tempdir().unwrap();
     a.record.doubt_folder(folder.path().into());
     assert_eq!(a.record.admission(at(0), &a.book, newest), Founding::Asks);
@@ -372,7 +374,7 @@ fn a_copy_needs_every_member_and_then_the_newest_entry_that_one_of_them_has() {
         "a majority is not enough"
     );
     connect_and_ask(&mut a, &mut c);
-    b.record.follow(entry(20), true);
+    b.record.gate.note_last(entry(20));
     connect_and_ask(&mut a, &mut b);
     assert_eq!(a.record.admission(at(901), &a.book, own), Founding::Follows(newest));
     assert_eq!(a.record.admission(at(902), &a.book, newest), Founding::TakesPart);
@@ -383,7 +385,7 @@ fn a_copy_needs_every_member_and_then_the_newest_entry_that_one_of_them_has() {
 fn a_copy_that_knows_no_other_member_waits_for_those_that_joined_later() {
     let (mut a, folder) = (node(1, &[1], Some(7), 7, 50), tempfile::tempdir().unwrap());
     a.record.doubt_folder(folder.path().into());
-    let last = a.record.me.last;
+    let last = a.record.gate.me.last;
     let verdicts = [0, 1, 2].map(|seconds| a.record.admission(at(seconds), &a.book, last));
     assert_eq!(verdicts, [Founding::Asks, Founding::Asks, Founding::TakesPart]);
 }

@@ -18,6 +18,7 @@ use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::backup::is_from_clock;
 use crate::wire::address_book::Book;
 use crate::wire::introduction::{Answer, Description, Refusal, Standing};
+use quorate::__private::gate::Progress;
 use quorate::id::{Index, Members, NodeId, Slot};
 use quorate::replica::Replica;
 use quorate::time::{Instant, Span};
@@ -169,7 +170,7 @@ impl GroupRecord {
     /// Records by its answer to the introduction whether a member still is of this group. It may have been recovered.
     pub(super) fn note_stranger(&mut self, node: NodeId, answer: &Answer) {
         let Some(it) = &mut self.rivals else { return };
-        self.asks_others |= match answer.refusal {
+        self.gate.asks_others |= match answer.refusal {
             Some(Refusal::OtherGroup) => {
                 it.named.iter().any(|named| named.0 == node) && it.strangers.insert(node)
             }
@@ -181,25 +182,28 @@ impl GroupRecord {
     /// What this node answers to an inquiry. A group that began anew exists only once its node has taken part.
     pub(crate) fn described(&self) -> Description {
         let is_new = self.rivals.as_ref().is_some_and(|it| it.is_new);
-        Description { is_founded: self.me.is_founded && !is_new, ..self.me.clone() }
+        Description { is_founded: self.gate.me.is_founded && !is_new, ..self.me() }
     }
 
     /// How this node's group stands.
     pub(crate) fn standing(&self, book: &Book) -> Standing {
         let members = book.others().count() + 1;
         // A node that has joined with a file that names no others does not know whether the founder gives way.
-        let speaks_for_all = !is_from_clock(self.reached) || self.me.slot == Slot::new(0);
+        let speaks_for_all =
+            !is_from_clock(self.gate.reached()) || self.gate.me.slot == Slot::new(0);
+        let Progress { last, has_applied, applied_term, first_terms } =
+            self.gate.progress(&book.members);
         Standing {
-            works: (self.has_leader || members == 1) && self.kept.outdated.is_none(),
+            works: (self.has_leader || members == 1) && self.outdated.is_none(),
             stays: self.rivals.as_ref().map_or(speaks_for_all, |it| it.has_majority(book)),
             members,
-            reached: self.reached,
-            last: self.last,
+            reached: self.gate.reached(),
+            last,
             others: book.others().fold(Members::default(), |all, (slot, _)| all.with(slot)),
             newest: book.others().map(|(slot, it)| (slot, it.since)).max_by_key(|it| it.1),
-            has_applied: book.page().as_of > Index::ZERO,
-            applied_term: self.beginning.applied_term,
-            first_terms: self.beginning.terms,
+            has_applied,
+            applied_term,
+            first_terms,
         }
     }
 
@@ -213,13 +217,13 @@ impl GroupRecord {
         let mine = self.standing(book);
         let is_suspect = self.suspects(book).iter().any(|it| it.0 == ends.to);
         // A node that has just joined does not know its own group yet.
-        let is_other = self.me.identity.is_some_and(|own| peer.identity != Some(own));
+        let is_other = self.gate.me.identity.is_some_and(|own| peer.identity != Some(own));
         let Some(rivals) =
             self.rivals.as_mut().filter(|_| is_other && is_suspect && peer.node.node == ends.to)
         else {
             return NoLink::Silent;
         };
-        let outcome = rivals.hear((&self.me, mine), (peer, theirs));
+        let outcome = rivals.hear((&Description::of(&self.gate.me), mine), (peer, theirs));
         let (node, address, folder) = (ends.to, &ends.address, rivals.folder.display());
         let identity = peer.identity.map_or("unknown".to_owned(), written);
         let found = format!(
@@ -242,13 +246,13 @@ impl GroupRecord {
                 };
                 let members =
                     if mine.members > 1 { "stop all members of this group, " } else { "" };
-                self.kept.outdated = Some(format!(
+                self.outdated = Some(format!(
                     "the group of this node was restored or recovered, but {found}; {members}empty {folder} and start this node with \
                      --join {address}. To go on with this node's data instead, stop the other nodes and run `quorate recover` \
                      here{tokens}"
                 ));
                 self.keep();
-                return NoLink::Over(Gone::Outlived(self.me.node.incarnation));
+                return NoLink::Over(Gone::Outlived(self.gate.me.node.incarnation));
             }
         }
         NoLink::Silent
@@ -259,7 +263,7 @@ impl GroupRecord {
         let Some(rivals) = self.rivals.as_mut().filter(|it| it.waits) else {
             return Founding::TakesPart;
         };
-        if let Some(why) = &self.kept.outdated {
+        if let Some(why) = &self.outdated {
             return Founding::Refused(why.clone());
         }
         if let Some(node) = rivals.undecided.take().filter(|_| rivals.is_new) {

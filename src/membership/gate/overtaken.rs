@@ -11,29 +11,26 @@
 //!    entry there: its log is empty, or ends before the term of the node's first entry or of one that the node has applied.
 //! 3. No founder that this one has met has another incarnation now. Such a founder has forgotten its votes.
 //! 4. One leader has written each term that both logs have, as far as their [`FirstTerms`] tell. The driver compares the entries with
-//!    those of each later leader (`driver/first_entries.rs`).
+//!    those of each later leader (`first_entries.rs`).
 //! 5. This founder has kept the identity that it took last for long enough to elect a leader. Otherwise it would go back and forth
 //!    between two first leaders that cannot reach each other. That time doubles with each change. It is twice as long if the node
 //!    has no entry, so that two founders without entries do not keep exchanging their identities.
 
-use super::{GroupRecord, written};
-use crate::wire::address_book::Book;
-use crate::wire::first_terms::FirstTerms;
-use crate::wire::introduction::{Description, Standing};
-use quorate::StateMachine;
-use quorate::id::{Index, NodeId, Term};
-use quorate::membership::roster::MemberId;
-use quorate::replica::Replica;
-use quorate::time::{Instant, Span};
+use super::{Book, Description, Entry, FirstTerms, Gate};
+use crate::StateMachine;
+use crate::id::{EntryId, Index, Term};
+use crate::membership::roster::MemberId;
+use crate::replica::Replica;
+use crate::time::{Instant, Span};
 
 /// How often the time doubles for which a founder keeps an identity.
 const DOUBLINGS: u32 = 6;
 
 /// How a node's log begins, and when the node may take another identity.
-#[derive(Default, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Beginning {
-    pub(super) terms: FirstTerms,
-    pub(super) applied_term: Term,
+    terms: FirstTerms,
+    applied_term: Term,
     last_term: Term,
     now: Instant,
     election_timeout: Span,
@@ -42,10 +39,34 @@ pub(super) struct Beginning {
     keeps_until: Instant,
 }
 
-impl GroupRecord {
+/// How far a node's log has come.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub struct Progress {
+    /// The last entry.
+    pub last: EntryId,
+    /// Whether the node has applied an entry.
+    pub has_applied: bool,
+    /// The term of the last entry that it has applied.
+    pub applied_term: Term,
+    /// Which leaders wrote the first terms.
+    pub first_terms: FirstTerms,
+}
+
+impl Gate {
+    /// What this node tells a founder that it may have overtaken.
+    pub fn progress<A>(&self, book: &Book<A>) -> Progress {
+        let Beginning { applied_term, terms: first_terms, .. } = self.beginning;
+        Progress {
+            last: self.last,
+            has_applied: book.page.as_of > Index::ZERO,
+            applied_term,
+            first_terms,
+        }
+    }
+
     /// Records the time, and the terms in the node's log.
     #[inline]
-    pub(crate) fn note_terms<S: StateMachine>(&mut self, now: Instant, replica: &Replica<S>) {
+    pub(super) fn note_terms<S: StateMachine>(&mut self, now: Instant, replica: &Replica<S>) {
         let (it, log) = (&mut self.beginning, replica.raft().log());
         (it.now, it.election_timeout) = (now, replica.raft().config().election_timeout);
         it.applied_term = replica.applied().entry.term;
@@ -57,18 +78,17 @@ impl GroupRecord {
     }
 
     /// The members in this node's roster, and the other founders that it has met.
-    pub(super) fn known_members(&self, book: &Book) -> Vec<MemberId> {
-        let known = book.page().members.values().filter_map(|entry| {
+    pub fn known_members<A>(&self, book: &Book<A>) -> impl Iterator<Item = MemberId> {
+        book.page.members.values().filter_map(|entry| {
             let met = self.kept.peers.get(&entry.node).map(|it| it.incarnation);
             let own = Some(self.me.node).filter(|it| it.node == entry.node);
             let incarnation = entry.incarnation.or(met).or(own.map(|it| it.incarnation))?;
             Some(MemberId { node: entry.node, incarnation })
-        });
-        known.collect()
+        })
     }
 
-    fn may_be_overtaken(&self, book: &Book) -> bool {
-        self.me.is_founded && self.me.identity.is_some() && book.page().as_of == Index::ZERO
+    fn may_be_overtaken<A>(&self, book: &Book<A>) -> bool {
+        self.me.is_founded && self.me.identity.is_some() && book.page.as_of == Index::ZERO
     }
 
     fn has_other_identity(&self, peer: &Description) -> bool {
@@ -77,10 +97,10 @@ impl GroupRecord {
     }
 
     /// Records what another founder says about itself.
-    pub(super) fn note_founder(&mut self, book: &Book, by: &Description) {
+    pub(super) fn note_founder<A>(&mut self, book: &Book<A>, by: &Description) {
         let asked = self.overtaking(book).count();
         if self.may_be_overtaken(book) {
-            self.founders_said.insert(by.node.node, by.clone());
+            let _ = self.founders_said.insert(by.node.node, by.clone());
         } else {
             self.asks_others |= self.founders_said.values().any(|it| self.has_other_identity(it));
             self.founders_said.clear();
@@ -88,37 +108,37 @@ impl GroupRecord {
         self.asks_others |= self.overtaking(book).count() != asked;
     }
 
-    /// The founders that may have gone on without this one, with their addresses.
-    pub(super) fn overtaking(&self, book: &Book) -> impl Iterator<Item = (NodeId, String)> {
+    /// The founders that may have gone on without this one.
+    pub fn overtaking<'a, A>(&self, book: &'a Book<A>) -> impl Iterator<Item = &'a Entry<A>> {
         let differs =
             |node| self.founders_said.get(node).is_some_and(|it| self.has_other_identity(it));
         let others =
             book.others().filter(move |(_, it)| self.may_be_overtaken(book) && differs(&it.node));
-        others.map(|(_, it)| (it.node, it.address.clone()))
+        others.map(|(_, it)| it)
     }
 
-    /// Takes the identity of a node that knows these members, if the rules of this module hold.
-    pub(super) fn follow_founders(
+    /// Takes the identity of a node that knows these members, if the rules of this module hold. Returns whether it has.
+    pub fn follow_founders<A>(
         &mut self,
-        book: &Book,
-        (by, standing): (&Description, &Standing),
+        book: &Book<A>,
+        (by, progress): (&Description, &Progress),
         known: &[MemberId],
-    ) {
-        let Some(theirs) = by.identity else { return };
+    ) -> bool {
+        let Some(theirs) = by.identity else { return false };
         let met = || {
             let peers = self.kept.peers.iter();
             peers.map(|(node, it)| MemberId { node: *node, incarnation: it.incarnation })
         };
-        let is_ahead = standing.has_applied
-            || (standing.last.term, self.me.identity) > (self.last.term, by.identity);
+        let is_ahead = progress.has_applied
+            || (progress.last.term, self.me.identity) > (self.last.term, by.identity);
         let (me, terms) = (self.me.node, self.beginning.terms);
         let is_behind = self.is_blank()
-            || self.last.term < standing.applied_term.max(standing.first_terms.first());
+            || self.last.term < progress.applied_term.max(progress.first_terms.first());
         let Beginning { keeps_until, election_timeout, changes, .. } = self.beginning;
-        let longer = if standing.last.term == Term::ZERO { 1 << changes } else { 0 };
+        let longer = if progress.last.term == Term::ZERO { 1 << changes } else { 0 };
         let is_related = known.contains(&me)
             || met().any(|it| known.contains(&it))
-            || terms.agreement(&standing.first_terms).next().is_some()
+            || terms.agreement(&progress.first_terms).next().is_some()
             || (is_behind && known.iter().all(|it| it.node != me.node));
         let is_the_same = |id: MemberId| {
             let says = self.founders_said.get(&id.node).map(|it| &it.node);
@@ -129,18 +149,16 @@ impl GroupRecord {
             && is_ahead
             && is_related
             && met().all(is_the_same)
-            && terms.agreement(&standing.first_terms).all(|it| it)
+            && terms.agreement(&progress.first_terms).all(|it| it)
             && self.beginning.now >= keeps_until.after(election_timeout.times(longer))
         {
             let it = &mut self.beginning;
-            it.changes = DOUBLINGS.min(it.changes + 1);
+            it.changes = DOUBLINGS.min(it.changes.saturating_add(1));
             it.keeps_until = it.now.after(it.election_timeout.times(1 << it.changes));
             (self.me.identity, self.has_changed, self.asks_others) = (Some(theirs), true, true);
             self.keep_identity();
-            self.say(&format!(
-                "the other founders went on without the first entries of this node, so it takes their identity {}",
-                written(theirs)
-            ));
+            return true;
         }
+        false
     }
 }

@@ -1,0 +1,132 @@
+//! Takes the answers of peers to this node's introduction, and decides whether their refusals end the node.
+
+use super::{Book, Description, Gate, Objection, Refusal};
+use crate::id::NodeId;
+use crate::time::{Instant, Span};
+
+/// Why a node does not accept a peer that has accepted it.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Misfit {
+    /// It is of another group. That counts as if the peer had [refused](Gate::refused) this node.
+    Foreign(Refusal),
+    /// This founder has met another incarnation of the peer.
+    TwoNodes,
+    /// The peer has less than it had.
+    Older,
+}
+
+/// After a start, the replica receives no message until all members have answered or an election timeout has passed: one of them may
+/// remember that the node had more, and then it must not vote.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Quarantine {
+    /// The node has not looked at the time yet.
+    Begins,
+    /// It ends at this time at the latest.
+    Until(Instant),
+    /// It has ended.
+    Over,
+}
+
+impl Quarantine {
+    /// Whether the replica may receive messages.
+    #[inline]
+    pub fn is_over(
+        &mut self,
+        now: Instant,
+        election_timeout: Span,
+        was_answered_by_all: impl FnOnce() -> bool,
+    ) -> bool {
+        let until = match *self {
+            Self::Over => return true,
+            Self::Begins => now.after(election_timeout),
+            Self::Until(until) => until,
+        };
+        *self = if now >= until || was_answered_by_all() { Self::Over } else { Self::Until(until) };
+        *self == Self::Over
+    }
+}
+
+impl Gate {
+    /// Whether all other members have answered the introductions of this run. One of them may remember that this
+    /// node had more.
+    pub fn was_answered_by_all<A>(&self, book: &Book<A>) -> bool {
+        book.others().all(|(_, entry)| self.answered.contains(&entry.node))
+    }
+
+    /// Records that the introduction to a node was answered, whatever the answer is.
+    pub fn note_answer<A>(&mut self, book: &Book<A>, to: NodeId, by: Option<&Description>) {
+        if !self.answered.contains(&to) {
+            let _ = self.answered.push(to);
+        }
+        if let Some(by) = by.filter(|by| by.node.node == to) {
+            self.note_founder(book, by);
+        }
+    }
+
+    /// Takes the acceptance of the introduction to a node. The answer to an old hello has no description.
+    pub fn accepted<A>(
+        &mut self,
+        book: &Book<A>,
+        to: NodeId,
+        by: Option<&Description>,
+    ) -> Result<(), Misfit> {
+        if let Some(by) = by {
+            self.compare(book, Some(by), true).map_err(Misfit::Foreign)?;
+            let known = self.kept.peers.get(&to);
+            if self.asks() && known.is_some_and(|it| it.incarnation != by.node.incarnation) {
+                self.refuse_to_found(Objection::TwoNodes);
+                return Err(Misfit::TwoNodes);
+            }
+            if self.check_run(book, by.slot, true, by.node, Some(by)) == Err(Refusal::Outdated) {
+                return Err(Misfit::Older);
+            }
+            self.learn(by);
+        }
+        self.ends.remove(&to);
+        if let Some(asks) = self.asks.as_mut().filter(|asks| !asks.accepted.contains(&to)) {
+            let _ = asks.accepted.push(to);
+        }
+        Ok(())
+    }
+
+    /// Takes the refusal of the introduction to a node, and returns whether it ends this node. After [`Refusal::Outdated`] the host must
+    /// store that. A founder that still asks gets an [objection](Self::objection) instead.
+    pub fn refused<A>(
+        &mut self,
+        book: &Book<A>,
+        to: NodeId,
+        by: Option<&Description>,
+        refusal: Refusal,
+    ) -> bool {
+        if self.asks() {
+            let is_elsewhere = matches!(refusal, Refusal::NotThatNode { .. });
+            // This node has just taken the identity of one first leader, and there is another one.
+            let is_rival = refusal == Refusal::OtherGroup
+                && by.is_some_and(|by| by.founders == self.me.founders);
+            if by.is_none_or(|by| by.is_founded) && !is_elsewhere && !is_rival {
+                self.refuse_to_found(Objection::Refused(refusal));
+            }
+            return false;
+        }
+        if !matches!(refusal, Refusal::Departed | Refusal::Outlived { .. } | Refusal::Outdated) {
+            self.ends.remove(&to);
+            return false;
+        }
+        let is_proved =
+            by.is_some_and(|by| by.identity.is_some() && by.identity == self.me.identity);
+        if self.ends.is_full() {
+            self.ends.retain(|node, _| book.names(*node));
+        }
+        let _ = self.ends.insert(to, is_proved);
+        let has_forgotten = is_proved && refusal == Refusal::Outdated;
+        has_forgotten || self.is_over(book)
+    }
+
+    /// Whether the words of peers end this node.
+    fn is_over<A>(&self, book: &Book<A>) -> bool {
+        let said = || book.others().filter_map(|(_, it)| self.ends.get(&it.node));
+        let (words, is_proved) = (said().count(), said().any(|it| *it));
+        let leaves = book.entry(book.slot).is_some_and(|entry| entry.leaves);
+        (words > book.others().count() / 2 && (words > 1 || is_proved)) || (leaves && words > 0)
+    }
+}

@@ -1,0 +1,94 @@
+//! Whether a founder with an empty log may found the group, or take part in it.
+
+use super::{Book, Gate, PEERS, Refusal};
+use crate::bounded::List;
+use crate::id::{Incarnation, NodeId};
+use crate::time::{Instant, Span};
+
+/// How long a founder waits for the other founders once a majority of them has accepted it.
+const PATIENCE: Span = Span::secs(3);
+/// How long the only founder of a group waits for nodes that count it as a founder of theirs.
+const ALONE: Span = Span::millis(400);
+
+/// Whether a founder may take part in its group.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Verdict {
+    /// It still asks the others.
+    Asks {
+        /// For how long it has asked.
+        waited: Span,
+    },
+    /// It takes part.
+    TakesPart,
+    /// It must end.
+    Refused(Objection),
+}
+
+/// Why a founder founds nothing.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Objection {
+    /// A member of an existing group wanted to reach this other incarnation of the founder.
+    KnownAs(Incarnation),
+    /// A node that it does not name counts it among the founders of a group.
+    Unnamed,
+    /// It has met two incarnations of another founder.
+    TwoNodes,
+    /// A member of an existing group has refused it.
+    Refused(Refusal),
+}
+
+/// The answers to a founder that asks.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) struct Poll {
+    began: Option<Instant>,
+    pub(super) accepted: List<NodeId, PEERS>,
+    refused: Option<Objection>,
+}
+
+impl Gate {
+    /// Whether a founder may take part in its group now.
+    pub fn founding<A>(&mut self, now: Instant, book: &Book<A>) -> Verdict {
+        let Some(asks) = &mut self.asks else { return Verdict::TakesPart };
+        if let Some(why) = asks.refused {
+            return Verdict::Refused(why);
+        }
+        if self.me.is_founded {
+            // A member of an existing group has accepted this node.
+            self.asks = None;
+            return Verdict::TakesPart;
+        }
+        let waited = now.since(*asks.began.get_or_insert(now));
+        let others = book.others().count();
+        let is_majority = asks.accepted.len() >= others.div_ceil(2);
+        let may = match others {
+            0 => waited >= ALONE,
+            _ => asks.accepted.len() >= others || (is_majority && waited >= PATIENCE),
+        };
+        if !may {
+            return Verdict::Asks { waited };
+        }
+        self.asks = None;
+        Verdict::TakesPart
+    }
+
+    /// Whether this node still asks whether the group exists.
+    pub const fn asks(&self) -> bool {
+        self.asks.is_some()
+    }
+
+    /// Whether a node has accepted this founder, which still asks.
+    pub fn is_accepted_by(&self, node: NodeId) -> bool {
+        self.asks.as_ref().is_some_and(|it| it.accepted.contains(&node))
+    }
+
+    /// The first reason for which this founder must end.
+    pub fn objection(&self) -> Option<Objection> {
+        self.asks.as_ref()?.refused
+    }
+
+    pub(super) fn refuse_to_found(&mut self, why: Objection) {
+        if let Some(asks) = &mut self.asks {
+            asks.refused.get_or_insert(why);
+        }
+    }
+}
