@@ -1,6 +1,7 @@
 //! An ordered map of at most `N` keys.
 
 use super::List;
+use crate::codec::{Codec, Malformed, NoRoom, Sink};
 
 /// An ordered map of at most `N` keys. The order is the same at every replica.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -126,6 +127,18 @@ impl<K: Ord, V, const N: usize> Map<K, V, N> {
     /// The keys with their values to change, lowest first.
     pub fn iter_mut(&mut self) -> impl Iterator<Item = (&K, &mut V)> {
         self.pairs.iter_mut().map(|(key, value)| (&*key, value))
+    }
+}
+
+/// As the list of its pairs, with rising keys.
+impl<K: Codec + Ord, V: Codec, const N: usize> Codec for Map<K, V, N> {
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        self.pairs.encode(sink)
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        let pairs = List::<(K, V), N>::decode(bytes)?;
+        if pairs.is_sorted_by(|a, b| a.0 < b.0) { Ok(Self { pairs }) } else { Err(Malformed) }
     }
 }
 

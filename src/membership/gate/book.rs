@@ -16,7 +16,8 @@ use crate::id::{Incarnation, Index, Members, NodeId, Slot};
 use crate::limits::{MOST, by_backend};
 use crate::membership::Address;
 use crate::membership::roster::{self, MemberId, Roster};
-use crate::replica::Replica;
+use crate::raft::Write;
+use crate::replica::{self, Replica};
 
 /// Has room for every slot.
 type Entries<A> = Map<Slot, Entry<A>, { by_backend(256, MOST.members) }>;
@@ -260,4 +261,21 @@ pub fn belonging<S: StateMachine>(replica: &Replica<S>) -> (Index, Members) {
     let later = log.configurations().filter(|it| it.at > applied);
     let now = log.configuration_at(applied).members();
     (applied, later.fold(now, |all, it| all.and(it.configuration.members())))
+}
+
+/// Whether a write contains an entry about members, or may remove one from the log. `written` follows the last index that was written.
+pub fn changes_members<S: StateMachine>(
+    replica: &Replica<S>,
+    write: &Write,
+    written: &mut Index,
+) -> bool {
+    let Some((first, last)) = write.entries() else {
+        return matches!(write, Write::Rebase { .. });
+    };
+    let removes_entries = first <= *written;
+    *written = last;
+    let is_change = |entry: &replica::Entry<S::Command>| {
+        matches!(entry.body, replica::Body::Roster(_) | replica::Body::Change)
+    };
+    removes_entries || replica.entries(first, last).any(is_change)
 }

@@ -11,6 +11,8 @@ const LISTED: usize = 8;
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct FirstTerms([(Term, Stamp); LISTED]);
 
+crate::impl_codec!(struct FirstTerms(terms));
+
 impl FirstTerms {
     pub(super) fn of(mut terms: impl Iterator<Item = (Term, Stamp)>) -> Self {
         Self(core::array::from_fn(|_| terms.next().unwrap_or_default()))

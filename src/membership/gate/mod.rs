@@ -32,6 +32,7 @@
 mod answers;
 mod book;
 mod description;
+mod encoding;
 mod first_entries;
 mod first_terms;
 mod founding;
@@ -39,7 +40,7 @@ mod introductions;
 mod overtaken;
 
 pub use answers::{Misfit, Quarantine};
-pub use book::{Book, Entry, Page, belonging};
+pub use book::{Book, Entry, Page, belonging, changes_members};
 pub use description::{Description, Founders, Greeting, LIMITS_MARK, Refusal, Run, stored};
 pub use first_entries::{Compared, Fit};
 pub use first_terms::FirstTerms;

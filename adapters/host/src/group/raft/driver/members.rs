@@ -12,8 +12,7 @@ use quorate::Refused;
 use quorate::id::{Incarnation, NodeId, Slot};
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
-use quorate::raft::Write;
-use quorate::replica::{self, Entry, Input};
+use quorate::replica::Input;
 use quorate::time::{Instant, Now};
 
 impl<S: Service, M: Core<S>> Driver<S, M> {
@@ -140,19 +139,6 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         let (_, belong) = address_book::belonging(self.core.replica());
         let body = if belong.contains(slot) { ReplyBody::Leaving } else { ReplyBody::Left };
         member.leaves.then_some(body)
-    }
-
-    /// Whether a write contains an entry about members, or may remove one from the log.
-    pub(super) fn changes_members(&mut self, write: &Write) -> bool {
-        let Some((first, last)) = write.entries() else {
-            return matches!(write, Write::Rebase { .. });
-        };
-        let removes_entries = first <= self.written;
-        self.written = last;
-        let is_change = |entry: &Entry<S::Command>| {
-            matches!(entry.body, replica::Body::Roster(_) | replica::Body::Change)
-        };
-        removes_entries || self.core.replica().entries(first, last).any(is_change)
     }
 
     /// Updates the address book from the roster. If it changed, saves it and tells the runtime.

@@ -54,7 +54,7 @@ use alone::QuorumWatch;
 use commands::Asked;
 use forward::Forwarded;
 use health::Health;
-use quorate::__private::gate::Compared;
+use quorate::__private::gate::{Compared, changes_members};
 use quorate::Refused;
 use quorate::id::{GroupId, Index, Members, NodeId, Slot, Term};
 use quorate::membership::Address;
@@ -436,7 +436,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             match output {
                 Output::Persist { receipt, write } => {
                     let rebase = matches!(write, Write::Rebase { .. });
-                    if self.changes_members(&write) {
+                    if changes_members(self.core.replica(), &write, &mut self.written) {
                         self.update_book(true, io);
                     }
                     io.disk(Task::Write {
