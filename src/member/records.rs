@@ -19,6 +19,10 @@ pub(super) enum Kind {
     LogImage = 1,
     LogWrite = 2,
     Snapshot = 3,
+    /// With Raft alone: the identity and the runs of the peers; the member's slot and its book; and why it must never run again.
+    Gate = 8,
+    Book = 9,
+    Ended = 10,
     /// The proof that a council has ended.
     End = 16,
     Seat = 17,
