@@ -1,30 +1,173 @@
-//! A member with Raft alone.
+//! A member with Raft alone: a replica behind the [gate](crate::membership::gate), which decides who may speak.
 
-use super::config::{Nodes, slot_among};
+mod admission;
+mod links;
+mod messages;
+mod recovery;
+mod roster;
+
 use super::encoded::{Command, Encoded};
 use super::frames::Encoding;
 use super::journal::Written;
 use super::mode::{Context, Drive, ForMerging, Own, Run};
-use super::records::Records;
+use super::records::{Kind, Records};
 use super::{ConfigError, Mode, NoKeys, RecoverError, State, Status, Stop, log};
-use crate::bounded::List;
+use crate::bounded::{List, Map};
 use crate::codec::{Codec, Malformed};
 use crate::id::{EntryId, Index, NodeId, Slot};
 use crate::limits::{MOST, inline};
 use crate::machine::{Collect, Machine, Refused};
-use crate::replica::{Header, Input, Output, Replica};
+use crate::membership::gate::{
+    self, ABSENT, Book, Compared, Description, Fit, Gate, Quarantine, Refusal,
+};
+use crate::membership::roster::MemberId;
+use crate::replica::{Input, Output, Replica};
 use crate::time::{Instant, Now};
+use links::{Links, Token};
+use messages::{Content, Message};
 
 /// The [`Mode`] of a group that tolerates crashes. It needs a majority of its members, and believes all of them.
+///
+/// - **Founding.** A founder with empty files waits until all other founders have accepted it, or a majority has and 3 s have passed.
+/// - **Joining.** Any other node asks the [contacts](super::Config::with_contacts), gets a slot and the state, and then votes. It waits
+///   while no slot is free. The hosts of all members must be able to reach it.
+/// - **Leaving.** Give [`Input::Remove`](super::Input::Remove) to any member. It repeats the request until it restarts.
+/// - **A lost disk.** Remove the node, and let it join with empty files and a new id.
+///
+/// A member with erased, older or foreign files [stops](Stop) when it meets members that know better. Never put older files back: while
+/// every member that saw the newer ones is out of reach, they look like a restart, and answered commands can be lost.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Raft<S: State> {
     replica: Replica<Encoded<S>>,
-    nodes: Nodes,
+    phase: Phase,
+    gate: Gate,
+    book: Book<()>,
+    compared: Compared,
+    links: Links,
+    /// The seal of the last record that others would rely on, and the challenges and introductions whose replies wait for it.
+    promise: u64,
+    challenges: Map<NodeId, Token, { MOST.members }>,
+    answers: Map<NodeId, (Token, Option<Refusal>), { MOST.members }>,
+    /// The last token that was issued before the book changed.
+    changed_after: u64,
+    /// The last change of the roster that this member has proposed.
+    last_change: EntryId,
+    /// The nodes that the host wants removed.
+    removals: List<NodeId, { MOST.members }>,
+    /// When the member next repeats its requests, and when it tells the gate how much the peers have stored.
+    repeat_at: Instant,
+    record_at: Instant,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+enum Phase {
+    /// The node has no seat yet.
+    Applying,
+    /// The replica gets no message, so it neither votes nor acknowledges.
+    Introducing(Quarantine),
+    Running,
+    /// The record of the end is not durable yet.
+    Ending(End),
+    Ended(End),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+enum End {
+    Left,
+    LostDisk,
+    OlderDisk,
+    OtherGroup,
+}
+
+crate::impl_codec!(enum End { 0 => Left, 1 => LostDisk, 2 => OlderDisk, 3 => OtherGroup });
+
+impl End {
+    const fn after(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::Departed
+            | Refusal::OtherLife { known: ABSENT }
+            | Refusal::Outlived { by: ABSENT } => Self::Left,
+            Refusal::OtherLife { .. } | Refusal::Outlived { .. } => Self::LostDisk,
+            Refusal::Outdated => Self::OlderDisk,
+            _ => Self::OtherGroup,
+        }
+    }
 }
 
 impl<S: State> Mode for Raft<S> {
     type State = S;
     type Keys = NoKeys;
+}
+
+impl<S: State> Raft<S> {
+    /// An end is durable before the host hears of it, because the next start may not reach the member that knew better.
+    fn end(&mut self, end: End, cx: &mut Context<'_>) {
+        self.phase = if end == End::OtherGroup {
+            // These files are still good in their own group.
+            Phase::Ended(end)
+        } else {
+            self.promise = cx.record(Kind::Ended, encoding!(end));
+            Phase::Ending(end)
+        };
+    }
+
+    const fn is_member(&self) -> bool {
+        matches!(self.phase, Phase::Introducing(_) | Phase::Running)
+    }
+
+    /// Steps the replica. The book and the gate follow it before anything is sent.
+    fn step(&mut self, input: Input<'_, Command>, cx: &mut Context<'_>) -> Result<(), Refused> {
+        let mut outputs = List::<_, { inline(5 * MOST.members + 20) }>::new();
+        let (mut written, as_of) = (self.replica.raft().log().last().index, self.book.page.as_of);
+        self.replica.step(cx.now, input, &mut Collect(&mut outputs, |it| cx.event(it)))?;
+        let changes_members = outputs.iter().any(|it| match it {
+            Output::Persist { write, .. } => {
+                gate::changes_members(&self.replica, write, &mut written)
+            }
+            _ => false,
+        });
+        let is_new = self.book.follow(&self.replica, changes_members, drop, |_, _| ());
+        if is_new || (as_of == Index::ZERO && self.book.page.as_of > as_of) {
+            self.obey_book(cx);
+        }
+        self.gate.follow(cx.now.mono, &self.replica, &self.book);
+        self.obey_gate(cx);
+        for &output in outputs.iter() {
+            match output {
+                Output::Send { to, header } => {
+                    let body: Encoding<'_> = &|sink| log::encode_body(&self.replica, &header, sink);
+                    to.iter().for_each(|to| self.send(to, Content::Raft(header), body, cx));
+                }
+                other => log::perform(&self.replica, other, cx),
+            }
+        }
+        Ok(())
+    }
+
+    fn hear_member<'a>(
+        &mut self,
+        from: Slot,
+        content: Content,
+        rest: &'a [u8],
+        cx: &mut Context<'_>,
+    ) -> Result<ForMerging<'a>, Malformed> {
+        match content {
+            _ if self.phase != Phase::Running => {}
+            Content::Merging => return Ok(Some((from, rest))),
+            Content::Raft(header) => {
+                let (entries, chunk) = log::decode_body(&header, rest)?;
+                let fit = self.compared.fit(&self.replica, &self.book, (from, &header), &entries);
+                if let Fit::Ask(question) = fit {
+                    self.send(from, Content::Raft(question), encoding!(()), cx);
+                } else if fit.may_take() {
+                    let _ =
+                        self.step(Input::Message { from, header, entries: &entries, chunk }, cx);
+                }
+            }
+            request => self.hear_as_leader(request, cx),
+        }
+        Ok(None)
+    }
 }
 
 impl<S: State> Drive<S, NoKeys> for Raft<S> {
@@ -43,91 +186,154 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
         {
             return Err(ConfigError::Unused.into());
         }
-        let me = slot_among(&config.founders, own.node).ok_or(ConfigError::Nodes)?;
-        let newest = log::snapshots(records).max_by_key(|it| it.0.boundary.index);
-        let mut replica = log::recover(
-            log::config(own, (me, Index::ZERO), config.founding_slots()),
-            state,
-            newest,
-            records,
-        )?;
-        // The wall clock may have been set while the member was down.
-        now.wall.into_iter().for_each(|it| replica.trust_wall_clock_since(now, it));
-        Ok(Self { replica, nodes: config.founders.clone() })
+        Self::from_records(now, own, state, records)
     }
 
     fn image(&mut self, cx: &mut Context<'_>) {
-        log::image(&self.replica, cx);
+        if let Phase::Ending(end) | Phase::Ended(end) = self.phase
+            && end != End::OtherGroup
+        {
+            cx.record(Kind::Ended, encoding!(end));
+        }
+        if self.phase != Phase::Applying {
+            self.store_book(cx);
+            cx.record(Kind::Gate, encoding!(self.gate.kept()));
+            log::image(&self.replica, cx);
+        }
     }
 
     fn synced(&mut self, written: &Written, cx: &mut Context<'_>) {
-        for input in [written.log.map(Input::Persisted), written.snapshot.map(Input::Stored)]
-            .into_iter()
-            .flatten()
-        {
-            let _ = self.feed(input, cx);
+        let inputs = [written.log.map(Input::Persisted), written.snapshot.map(Input::Stored)];
+        if self.is_member() {
+            inputs.into_iter().flatten().for_each(|it| _ = self.step(it, cx));
         }
     }
 
     fn hear<'a>(
         &mut self,
-        (from, _): (NodeId, Run),
+        (node, run): (NodeId, Run),
         mut bytes: &'a [u8],
         cx: &mut Context<'_>,
     ) -> Result<ForMerging<'a>, Malformed> {
-        let from = slot_among(&self.nodes, from).ok_or(Malformed)?;
-        let Some(header) = Codec::decode(&mut bytes)? else { return Ok(Some((from, bytes))) };
-        let (entries, chunk) = log::decode_body(&header, bytes)?;
-        let _ = self.feed(Input::Message { from, header, entries: &entries, chunk }, cx);
+        let id = MemberId { node, incarnation: run.incarnation };
+        let is_current = |by: &Description, token| {
+            let is_sender =
+                by.node == id && by.run == gate::Run { starts: run.starts, number: run.number };
+            is_sender && self.links.is_current(node, (run, by.identity), token, cx)
+        };
+        match Message::decode(&mut bytes)? {
+            message if self.phase == Phase::Applying => {
+                self.hear_as_applicant(node, message, cx)?;
+            }
+            _ if !self.is_member() => {}
+            Message::Linked(envelope, content) => match self.admit((node, run), envelope, cx) {
+                Some(from) => return self.hear_member(from, content, bytes, cx),
+                None => self.challenge(node, cx),
+            },
+            Message::Knock => self.challenge(node, cx),
+            Message::Challenge(token) => _ = self.challenges.insert(node, token),
+            Message::Introduction { challenge, name, greeting, by }
+                if greeting.from == id && is_current(&by, challenge) =>
+            {
+                self.hear_introduction(run, name, (greeting, &by), cx);
+            }
+            Message::Answer(it) if is_current(&it.by, it.to) => self.hear_answer(run, &it, cx),
+            Message::Apply => self.tell_leader(Content::Applicant(node), cx),
+            Message::Join { challenge, name } => self.hear_join(id, challenge, name, cx),
+            Message::Introduction { .. } | Message::Answer(_) | Message::Seated(..) => {}
+        }
         Ok(None)
     }
 
     fn send_for_merging(&self, to: Slot, message: Encoding<'_>, cx: &mut Context<'_>) {
-        self.node_at(to)
-            .into_iter()
-            .for_each(|to| cx.send(to, encoding!(None::<Header>; |sink| message(sink))));
+        if self.phase == Phase::Running {
+            self.send(to, Content::Merging, message, cx);
+        }
     }
 
     fn feed(&mut self, input: Input<'_, Command>, cx: &mut Context<'_>) -> Result<(), Refused> {
-        let mut outputs = List::<_, { inline(5 * MOST.members + 20) }>::new();
-        self.replica.step(cx.now, input, &mut Collect(&mut outputs, |it| cx.event(it)))?;
-        for &output in outputs.iter() {
-            match output {
-                Output::Send { to, header } => {
-                    for to in to.iter().filter_map(|it| self.node_at(it)) {
-                        cx.send(to, encoding!(Some(header); |sink| log::encode_body(&self.replica, &header, sink)));
-                    }
-                }
-                other => log::perform(&self.replica, other, cx),
-            }
+        match self.phase {
+            Phase::Running => self.step(input, cx),
+            _ => Err(Refused::NotLeader { leader: None }),
         }
-        Ok(())
     }
 
-    fn remove(&mut self, _: NodeId, _: &mut Context<'_>) -> Result<(), Refused> {
-        Err(Refused::Meaningless)
+    fn remove(&mut self, node: NodeId, _: &mut Context<'_>) -> Result<(), Refused> {
+        self.begin_removal(node)
     }
 
     fn settle(&mut self, cx: &mut Context<'_>) {
-        if cx.is_due(self.replica.deadline()) {
-            let _ = self.feed(Input::Tick, cx);
+        let (now, repeats) = (cx.now.mono, self.repeat_at <= cx.now.mono);
+        if repeats {
+            self.repeat_at = now.after(self.replica.raft().config().heartbeat);
+        }
+        match self.phase {
+            Phase::Applying if repeats => {
+                let own = cx.own;
+                let contacts = own.config.contacts.iter().filter(|it| it.id != own.node);
+                contacts.for_each(|it| cx.send(it.id, encoding!(Message::Apply)));
+            }
+            Phase::Introducing(quarantine) => {
+                self.gate.follow(now, &self.replica, &self.book);
+                self.obey_gate(cx);
+                self.await_admission(quarantine, cx);
+            }
+            Phase::Ending(end) if cx.journal.is_durable(self.promise) => {
+                self.phase = Phase::Ended(end);
+            }
+            _ => {}
+        }
+        if self.phase == Phase::Running {
+            if cx.is_due(self.replica.deadline()) {
+                let _ = self.step(Input::Tick, cx);
+            }
+            self.enter_founders(cx);
+            if repeats {
+                self.repeat_removals(cx);
+            }
+            if self.record_at <= now {
+                self.record_at = now.after(gate::RECORD);
+                self.note_stored(cx);
+            }
+            if self.book.have_left() {
+                self.end(End::Left, cx);
+            }
+        }
+        if self.is_member() {
+            self.knock(cx);
+            self.send_descriptions(cx);
         }
     }
 
     fn recall_commit(&mut self, entry: EntryId, cx: &mut Context<'_>) {
-        self.replica.recall_commit(entry);
-        let _ = self.feed(Input::Tick, cx);
+        if self.is_member() && !self.gate.asks() {
+            self.replica.recall_commit(entry);
+            let _ = self.step(Input::Tick, cx);
+        }
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.replica.deadline()
+        let knocks = self.links.to.values().map(|it| it.knock_at);
+        match self.phase {
+            Phase::Applying | Phase::Introducing(_) => knocks.chain([self.repeat_at]).min(),
+            Phase::Running => knocks
+                .chain(self.replica.deadline())
+                .chain(self.removals.first().map(|_| self.repeat_at))
+                .min(),
+            Phase::Ending(_) | Phase::Ended(_) => None,
+        }
     }
 
     fn status(&self) -> Status {
-        self.replica
-            .raft()
-            .stopped()
-            .map_or(Status::Running, |it| Status::Stopped(Stop::Inconsistent(it)))
+        match (self.replica.raft().stopped(), self.phase) {
+            (Some(why), _) => Status::Stopped(Stop::Inconsistent(why)),
+            (_, Phase::Applying | Phase::Introducing(_) | Phase::Ending(_)) => Status::Waiting,
+            (_, Phase::Running) => Status::Running,
+            (_, Phase::Ended(End::Left)) => Status::Left,
+            (_, Phase::Ended(End::LostDisk)) => Status::Stopped(Stop::LostDisk),
+            (_, Phase::Ended(End::OlderDisk)) => Status::Stopped(Stop::OlderDisk),
+            (_, Phase::Ended(End::OtherGroup)) => Status::Stopped(Stop::OtherGroup),
+        }
     }
 
     fn replica(&self) -> &Replica<Encoded<S>> {
@@ -135,6 +341,6 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
     }
 
     fn node_at(&self, slot: Slot) -> Option<NodeId> {
-        self.nodes.get(slot.position()).map(|it| it.id)
+        self.book.entry(slot).map(|it| it.node)
     }
 }

@@ -1,0 +1,89 @@
+//! What members with Raft alone send each other. The head of each frame names the sender's incarnation and run.
+
+use super::links::Token;
+use crate::bounded::List;
+use crate::id::{EntryId, Index, NodeId, Slot};
+use crate::impl_codec;
+use crate::limits::MOST;
+use crate::membership::gate::{Description, Greeting, Page, Progress, Refusal};
+use crate::membership::roster::MemberId;
+use crate::replica::Header;
+
+#[allow(clippy::large_enum_variant, reason = "without an allocator, lists must be inline")]
+pub(super) enum Message {
+    /// Counts only between members that have met.
+    Linked(Envelope, Content),
+    /// Asks for a challenge.
+    Knock,
+    /// Asks the receiver who it is. A member introduces itself, and any other node asks to join.
+    Challenge(Token),
+    Introduction {
+        challenge: Token,
+        name: Token,
+        greeting: Greeting,
+        by: Description,
+    },
+    Answer(Answer),
+    /// Asks for a challenge of the leader.
+    Apply,
+    Join {
+        challenge: Token,
+        name: Token,
+    },
+    /// Answers the `Join` with this name.
+    Seated(Token, Result<Seat, Refusal>),
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Envelope {
+    /// The number of the receiver's run.
+    pub(super) to: u64,
+    /// The identity of the sender's group.
+    pub(super) identity: Option<u64>,
+    /// The sender's last durable entry.
+    pub(super) stored: EntryId,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Content {
+    /// Its entries or its chunk follow.
+    Raft(Header),
+    /// A message about changes without a quorum follows.
+    Merging,
+    /// Tells the leader that this node has applied.
+    Applicant(NodeId),
+    /// Asks the leader to remove a node from the roster that this entry has changed last.
+    Remove(NodeId, Index),
+}
+
+pub(super) struct Answer {
+    /// The name of the introduction.
+    pub(super) to: Token,
+    pub(super) by: Description,
+    pub(super) refusal: Option<Refusal>,
+    /// For a member with another identity: how far the sender's log has come, and which members it knows.
+    pub(super) standing: Option<(Progress, List<MemberId, { MOST.members }>)>,
+}
+
+/// What a node that joins needs to become a member.
+pub(super) struct Seat {
+    pub(super) identity: u64,
+    pub(super) slot: Slot,
+    pub(super) since: Index,
+    pub(super) page: Page<()>,
+}
+
+impl_codec!(struct Envelope { to, identity, stored });
+impl_codec!(struct Answer { to, by, refusal, standing });
+impl_codec!(struct Seat { identity, slot, since, page });
+impl_codec!(enum Content { 0 => Raft(header), 1 => Merging, 2 => Applicant(node), 3 => Remove(node, roster) });
+impl_codec!(enum Message {
+    0 => Linked(envelope, content),
+    1 => Knock,
+    2 => Challenge(token),
+    3 => Introduction { challenge, name, greeting, by },
+    4 => Answer(answer),
+    5 => Apply,
+    6 => Join { challenge, name },
+    7 => Seated(to, seat),
+});

@@ -1,0 +1,213 @@
+//! How founders enter the roster, and how nodes join and leave.
+//!
+//! A node applies to any member, which tells the leader. The leader challenges the node and admits it. The node applies again until the
+//! entry is committed, and then gets its seat. The replica does the rest.
+
+use super::links::Token;
+use super::messages::{Content, Message, Seat};
+use super::{End, Phase, Raft};
+use crate::codec::Malformed;
+use crate::id::{Index, NodeId, Slot};
+use crate::limits::Limit;
+use crate::machine::Refused;
+use crate::member::State;
+use crate::member::encoded::Command;
+use crate::member::mode::{Context, Drive};
+use crate::member::records::{Kind, Records};
+use crate::membership::Address;
+use crate::membership::gate::{ABSENT, Book, Kept, Quarantine, Refusal, belonging};
+use crate::membership::roster::{MemberId, Unfit};
+use crate::replica::Input;
+
+impl<S: State> Raft<S> {
+    /// Whether this member leads, and has applied every change of the roster that it or an earlier leader was asked for.
+    fn may_change_roster(&self) -> bool {
+        let (raft, applied) = (self.replica.raft(), self.replica.applied().entry);
+        raft.leads() && applied.term == raft.term() && applied >= self.last_change
+    }
+
+    /// Whoever wants a change asks again if it is refused.
+    fn change_roster(&mut self, input: Input<'_, Command>, cx: &mut Context<'_>) {
+        if self.may_change_roster() && self.feed(input, cx).is_ok() {
+            self.last_change = self.replica.raft().log().last();
+        }
+    }
+
+    fn enter(&mut self, life: MemberId, founder: Option<Slot>, cx: &mut Context<'_>) {
+        self.change_roster(
+            Input::Admit { life, address: Address::default(), founder, replaces: None },
+            cx,
+        );
+    }
+
+    /// The leader enters each founder with the incarnation that its gate has let in.
+    pub(super) fn enter_founders(&mut self, cx: &mut Context<'_>) {
+        let is_missing = |slot| self.replica.roster().member(slot).is_none();
+        if !self.may_change_roster()
+            || !self.replica.raft().configuration().members().iter().any(is_missing)
+        {
+            return;
+        }
+        let met = self
+            .links
+            .met()
+            .filter(|it| it.1.receives)
+            .filter_map(|(id, _)| Some((self.slot_of(id)?, id)));
+        let next =
+            [(self.book.slot, self.book.me)].into_iter().chain(met).find(|it| is_missing(it.0));
+        if let Some((slot, id)) = next {
+            self.enter(id, Some(slot), cx);
+        }
+    }
+
+    /// Handles a request that only the leader can, or sends it there.
+    pub(super) fn tell_leader(&mut self, request: Content, cx: &mut Context<'_>) {
+        match self.replica.raft().leader() {
+            Some(leader) if leader != self.book.slot => {
+                self.send(leader, request, encoding!(()), cx);
+            }
+            _ => self.hear_as_leader(request, cx),
+        }
+    }
+
+    pub(super) fn hear_as_leader(&mut self, request: Content, cx: &mut Context<'_>) {
+        let roster = self.replica.roster();
+        match request {
+            _ if !self.may_change_roster() => {}
+            Content::Applicant(node) => self.challenge(node, cx),
+            // A request about another roster may be late, and mean an earlier member with this id.
+            Content::Remove(node, changed) if changed == roster.changed() => {
+                let founder = self.book.others().find(|it| it.1.node == node).map(|it| it.0);
+                match roster.latest(node) {
+                    Some((_, it)) if !it.leaves => self.change_roster(Input::Dismiss(it.life), cx),
+                    // Only a node in the roster can be removed.
+                    None if founder.is_some() => {
+                        self.enter(MemberId { node, incarnation: ABSENT }, founder, cx);
+                    }
+                    _ => {}
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// A request to join counts only if it was written after the last change of the members, so a late one brings no removed node back.
+    pub(super) fn hear_join(
+        &mut self,
+        id: MemberId,
+        challenge: Token,
+        name: Token,
+        cx: &mut Context<'_>,
+    ) {
+        let is_current = challenge.is_fresh(cx) && challenge.serial > self.changed_after;
+        let may_answer = self.may_change_roster() && cx.journal.is_durable(self.promise);
+        let Some(identity) = self.gate.me.identity.filter(|_| is_current && may_answer) else {
+            return;
+        };
+        let roster = self.replica.roster();
+        let seat = match roster.latest(id.node) {
+            None if self.book.names(id.node) => return,
+            None => return self.enter(id, None, cx),
+            Some((_, it)) if it.life != id => {
+                Err(Refusal::OtherLife { known: it.life.incarnation })
+            }
+            Some((_, it)) if it.leaves => Err(Refusal::Departed),
+            Some((slot, it)) => {
+                let (applied, belong) = belonging(&self.replica);
+                Ok(Seat {
+                    identity,
+                    slot,
+                    since: it.since,
+                    page: self.book.page_for_others(roster, applied, belong, drop),
+                })
+            }
+        };
+        let message = Message::Seated(name, seat);
+        cx.send(id.node, encoding!(message));
+    }
+
+    /// Handles a message while this node has no seat.
+    pub(super) fn hear_as_applicant(
+        &mut self,
+        from: NodeId,
+        message: Message,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Malformed> {
+        match message {
+            Message::Challenge(challenge) => {
+                let message = Message::Join { challenge, name: self.links.issue(cx) };
+                cx.send(from, encoding!(message));
+            }
+            // The contacts may have left since the node was admitted.
+            Message::Knock => cx.send(from, encoding!(Message::Apply)),
+            Message::Seated(name, _) if !name.is_fresh(cx) => {}
+            Message::Seated(_, Ok(seat)) => self.take_seat(seat, cx)?,
+            Message::Seated(_, Err(refusal)) => self.end(End::after(refusal), cx),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn take_seat(
+        &mut self,
+        Seat { identity, slot, since, page }: Seat,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Malformed> {
+        if since == Index::ZERO {
+            return Err(Malformed);
+        }
+        let book = Book::new((self.book.me, slot, since), page);
+        let state = self.replica.state().clone();
+        self.replica = Self::recover_replica(cx.now, cx.own, &book, state, Records::default())
+            .map_err(|_| Malformed)?;
+        self.gate = Self::open_gate(
+            cx.own,
+            Kept { identity: Some(identity), ..Kept::default() },
+            &book,
+            &self.replica,
+        );
+        (self.book, self.phase) = (book, Phase::Introducing(Quarantine::Begins));
+        self.obey_book(cx);
+        self.gate.keep();
+        self.obey_gate(cx);
+        Ok(())
+    }
+
+    /// Stores a book that has changed, and links the members in it.
+    pub(super) fn obey_book(&mut self, cx: &mut Context<'_>) {
+        self.store_book(cx);
+        self.links.follow(&self.book);
+        self.changed_after = self.links.issued;
+    }
+
+    pub(super) fn store_book(&self, cx: &mut Context<'_>) {
+        cx.record(Kind::Book, encoding!(self.book.slot, self.book.since, self.book.page));
+    }
+
+    fn check_removal(&self, node: NodeId) -> Result<(), Unfit> {
+        if !self.book.names(node) {
+            return Err(Unfit::NotHere);
+        }
+        let another_stays = self.book.page.members.values().any(|it| it.node != node && !it.leaves);
+        if another_stays { Ok(()) } else { Err(Unfit::LastMember) }
+    }
+
+    pub(super) fn begin_removal(&mut self, node: NodeId) -> Result<(), Refused> {
+        self.check_removal(node).map_err(Refused::Unfit)?;
+        if !self.removals.contains(&node) {
+            self.removals.push(node).map_err(|_| Limit::Requests)?;
+        }
+        Ok(())
+    }
+
+    /// Asks the leader for each removal until it is committed, or has become impossible.
+    pub(super) fn repeat_removals(&mut self, cx: &mut Context<'_>) {
+        let (mut removals, roster) = (core::mem::take(&mut self.removals), self.replica.roster());
+        removals.retain(|it| {
+            self.check_removal(*it).is_ok() && roster.latest(*it).is_none_or(|it| !it.1.leaves)
+        });
+        let changed = roster.changed();
+        removals.iter().for_each(|it| self.tell_leader(Content::Remove(*it, changed), cx));
+        self.removals = removals;
+    }
+}
