@@ -26,7 +26,7 @@ impl Process {
     fn start(args: &[&str]) -> Self {
         let mut command = Command::new(env::current_exe().unwrap());
         command.args(["--nocapture", "--quiet"]).env(ARGUMENTS, args.join("\n"));
-        Self(command.stdout(Stdio::piped()).spawn().unwrap())
+        Self(command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap())
     }
 
     /// Waits for the end, and asserts that a line of the output begins so.

@@ -94,14 +94,20 @@ impl<S: State> Raft<S> {
             cx.send(to, encoding!(message));
         }
         for (&node, &(to, refusal)) in core::mem::take(&mut self.answers).iter() {
+            let has_applied = self.book.page.as_of > Index::ZERO;
             let standing = (refusal == Some(Refusal::OtherGroup)).then(|| {
                 (
                     self.gate.progress(&self.book),
                     List::first_of(self.gate.known_members(&self.book)),
                 )
             });
-            let message =
-                Message::Answer(Answer { to, by: self.gate.me.clone(), refusal, standing });
+            let message = Message::Answer(Answer {
+                to,
+                by: self.gate.me.clone(),
+                refusal,
+                has_applied,
+                standing,
+            });
             cx.send(node, encoding!(message));
         }
     }
@@ -139,13 +145,16 @@ impl<S: State> Raft<S> {
     }
 
     pub(super) fn hear_answer(&mut self, run: Run, answer: &Answer, cx: &mut Context<'_>) {
-        let Answer { to, by, refusal, standing } = answer;
+        let Answer { to, by, refusal, has_applied, standing } = answer;
+        if refusal.is_none() && self.gate.doubts(&self.book, by.node, *has_applied) {
+            return;
+        }
         let node = by.node.node;
         let Some(link) = self.links.to.get_mut(&node).filter(|it| it.answered <= to.serial) else {
             return;
         };
         (link.answered, link.is_foreign) =
-            (to.serial, standing.as_ref().is_some_and(|it| it.0.has_applied));
+            (to.serial, *has_applied && *refusal == Some(Refusal::OtherGroup));
         self.note_stored(cx);
         self.gate.note_answer(&self.book, node, Some(by));
         match refusal.map_or_else(

@@ -61,6 +61,7 @@ pub(super) struct Answer {
     pub(super) to: Token,
     pub(super) by: Description,
     pub(super) refusal: Option<Refusal>,
+    pub(super) has_applied: bool,
     /// For a member with another identity: how far the sender's log has come, and which members it knows.
     pub(super) standing: Option<(Progress, List<MemberId, { MOST.members }>)>,
 }
@@ -74,7 +75,7 @@ pub(super) struct Seat {
 }
 
 impl_codec!(struct Envelope { to, identity, stored });
-impl_codec!(struct Answer { to, by, refusal, standing });
+impl_codec!(struct Answer { to, by, refusal, has_applied, standing });
 impl_codec!(struct Seat { identity, slot, since, page });
 impl_codec!(enum Content { 0 => Raft(header), 1 => Merging, 2 => Applicant(node), 3 => Remove(node, roster) });
 impl_codec!(enum Message {

@@ -35,7 +35,8 @@ use messages::{Content, Message};
 /// - **A lost disk.** Remove the node, and let it join with empty files and a new id.
 ///
 /// A member with erased, older or foreign files [stops](Stop) when it meets members that know better. Never put older files back: while
-/// every member that saw the newer ones is out of reach, they look like a restart, and answered commands can be lost.
+/// every member that saw the newer ones is out of reach, they look like a restart, and answered commands can be lost. So they can
+/// if a founder is erased, and reaches a majority of founders that do not remember it because they have missed the first entries.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Raft<S: State> {
     replica: Replica<Encoded<S>>,

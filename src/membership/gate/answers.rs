@@ -2,6 +2,7 @@
 
 use super::{Book, Description, Gate, Objection, Refusal};
 use crate::id::NodeId;
+use crate::membership::roster::MemberId;
 use crate::time::{Instant, Span};
 
 /// Why a node does not accept a peer that has accepted it.
@@ -61,6 +62,14 @@ impl Gate {
         if let Some(by) = by.filter(|by| by.node.node == to) {
             self.note_founder(book, by);
         }
+    }
+
+    /// Another incarnation of a founder than the one that this node has met counts only once a majority has taken it: it is in the book,
+    /// or has applied an entry. The answers of servers do not tell the latter.
+    pub(crate) fn doubts<A>(&self, book: &Book<A>, peer: MemberId, has_applied: bool) -> bool {
+        let is_other =
+            self.kept.peers.get(&peer.node).is_some_and(|it| it.incarnation != peer.incarnation);
+        is_other && !self.asks() && !has_applied && !book.knows(peer)
     }
 
     /// Takes the acceptance of the introduction to a node. The answer to an old hello has no description.

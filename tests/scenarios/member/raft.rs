@@ -80,6 +80,26 @@ fn an_erased_disk_elects_no_leader_that_lacks_an_answered_command() {
 }
 
 #[test]
+fn a_founder_whose_log_lacks_the_roster_elects_no_leader_with_an_erased_one() {
+    for seed in 0..8 {
+        let group = &mut unfounded(seed);
+        assert_soon(group, |it| {
+            it.members()
+                .all(|it| it.status() == Status::Running && (seed < 4 || it.leader().is_some()))
+        });
+        let slow = if seed < 4 { 0 } else { (leader(group) + 1) % 3 };
+        group.hosts[slow].sides = 2;
+        assert_eq!(stock(group, 100), Outcome::Done(100));
+        let erased = 3 - slow - leader(group);
+        group.hosts[erased].sides = 2;
+        start_with(group, erased, Disk::default());
+        group.run(Span::secs(8));
+        group.hosts.iter_mut().for_each(|it| it.sides = 1);
+        assert_reaches(group, 2, [100, 0, 0]);
+    }
+}
+
+#[test]
 fn an_erased_follower_stops_whether_it_has_founded_or_joined() {
     let group = &mut founded::<Plain>(4, 1);
     let joined = join(group, 5);
