@@ -171,8 +171,10 @@ impl<S: State> Raft<S> {
             Err(Misfit::Foreign(refusal)) => self.hear_refusal(run, by, refusal, cx),
             Err(Misfit::TwoNodes | Misfit::Older) => {}
         }
-        if let Some((progress, known)) = standing {
-            self.gate.follow_founders(&self.book, (by, progress), known);
+        if let Some((progress, known)) = standing
+            && !self.gate.follow_founders(&self.book, (by, progress), known)
+        {
+            self.gate.follow_majority(&self.book, (by, progress), known);
         }
         self.obey_gate(cx);
     }

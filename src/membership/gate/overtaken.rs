@@ -117,6 +117,22 @@ impl Gate {
         others.map(|(_, it)| it)
     }
 
+    /// Rule 3 does not hold against a node that knows this founder and has applied an entry. Otherwise this founder's
+    /// [doubts](Self::doubts) would keep it out of a group whose majority has taken another founder's second disk.
+    pub(crate) fn follow_majority<A>(
+        &mut self,
+        book: &Book<A>,
+        by: (&Description, &Progress),
+        known: &[MemberId],
+    ) {
+        if by.1.has_applied && known.contains(&self.me.node) {
+            let met = core::mem::take(&mut self.kept.peers);
+            if !self.follow_founders(book, by, known) {
+                self.kept.peers = met;
+            }
+        }
+    }
+
     /// Takes the identity of a node that knows these members, if the rules of this module hold. Returns whether it has.
     pub fn follow_founders<A>(
         &mut self,

@@ -274,7 +274,7 @@ fn frames_of_earlier_disks_and_runs_stop_no_member_and_bring_none_back() {
 
 /// `QUORATE_SEEDS` asks for more of them.
 fn seeds() -> impl Iterator<Item = u64> {
-    let count = std::env::var("QUORATE_SEEDS").map_or(20, |it| it.parse().unwrap());
+    let count = std::env::var("QUORATE_SEEDS").map_or(30, |it| it.parse().unwrap());
     (0..count).inspect(|seed| println!("seed {seed}"))
 }
 
