@@ -66,8 +66,8 @@
 mod checkpoint;
 mod config;
 pub mod durability;
-pub mod encoding;
-mod evidence;
+mod encoding;
+pub mod evidence;
 mod input;
 mod message;
 mod new_view;
