@@ -5,7 +5,7 @@
 //! order of the set.
 
 use crate::bounded::List;
-use crate::id::{Members, Slot, View};
+use crate::id::{Digest, Members, Slot, View};
 use crate::impl_codec;
 use crate::limits::{MOST, SLOTS};
 use crate::pbft::{NewView, Prepared, Stable, ViewChange};
@@ -60,6 +60,14 @@ pub struct SignedStable<P> {
     pub stable: Stable,
     /// Their signatures.
     pub certificate: Certificate<P>,
+}
+
+impl<P> SignedStable<P> {
+    /// Whether an outsider may believe the state with this digest: more of the members that it trusts have signed than may lie. The
+    /// caller checks their signatures.
+    pub fn vouches_for(&self, state: Digest, trusted_signers: usize, liars: usize) -> bool {
+        trusted_signers > liars && state == self.stable.checkpoint.state
+    }
 }
 
 /// The certificates in a view-change message.

@@ -129,11 +129,11 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 ring.has_signed(key, ended, (Statement::Checkpoint(stable.checkpoint), slot, proof))
             })
         };
-        if state_digest::<K>(&end.state) != stable.checkpoint.state
-            || trusted
-                .iter()
-                .all(|keys| keys.iter().filter(has_signed).count() <= quorum::liars(keys.len()))
-        {
+        let state = state_digest::<K>(&end.state);
+        if !trusted.iter().any(|keys| {
+            let signers = keys.iter().filter(has_signed).count();
+            end.proof.vouches_for(state, signers, quorum::liars(keys.len()))
+        }) {
             return Err(Malformed);
         }
         self.enter(end, cx).map_err(|_| Malformed)

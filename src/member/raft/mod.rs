@@ -28,15 +28,15 @@ use messages::{Content, Message};
 
 /// The [`Mode`] of a group that tolerates crashes. It needs a majority of its members, and believes all of them.
 ///
-/// - **Founding.** A founder with empty files waits until all other founders have accepted it, or a majority has and 3 s have passed.
+/// - **Founding.** A founder with empty files waits until all other founders have accepted it, or a member of the running group has.
+///   So start all founders: a silent one may be the only one that remembers the group.
 /// - **Joining.** Any other node asks the [contacts](super::Config::with_contacts), gets a slot and the state, and then votes. It waits
 ///   while no slot is free. The hosts of all members must be able to reach it.
 /// - **Leaving.** Give [`Input::Remove`](super::Input::Remove) to any member. It repeats the request until it restarts.
 /// - **A lost disk.** Remove the node, and let it join with empty files and a new id.
 ///
 /// A member with erased, older or foreign files [stops](Stop) when it meets members that know better. Never put older files back: while
-/// every member that saw the newer ones is out of reach, they look like a restart, and answered commands can be lost. So they can
-/// if a founder is erased, and reaches a majority of founders that do not remember it because they have missed the first entries.
+/// every member that saw the newer ones is out of reach, they look like a restart, and answered commands can be lost.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Raft<S: State> {
     replica: Replica<Encoded<S>>,

@@ -120,6 +120,7 @@ impl<S: State> Raft<S> {
             last: gate::stored(replica.raft().term(), last),
         };
         let mut gate = Gate::open(kept, book.since, me);
+        gate.await_all_founders();
         gate.note_last(last);
         gate
     }

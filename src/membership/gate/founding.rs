@@ -41,6 +41,7 @@ pub enum Objection {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Poll {
     began: Option<Instant>,
+    needs_all: bool,
     pub(super) accepted: List<NodeId, PEERS>,
     refused: Option<Objection>,
 }
@@ -59,7 +60,7 @@ impl Gate {
         }
         let waited = now.since(*asks.began.get_or_insert(now));
         let others = book.others().count();
-        let is_majority = asks.accepted.len() >= others.div_ceil(2);
+        let is_majority = !asks.needs_all && asks.accepted.len() >= others.div_ceil(2);
         let may = match others {
             0 => waited >= ALONE,
             _ => asks.accepted.len() >= others || (is_majority && waited >= PATIENCE),
@@ -69,6 +70,13 @@ impl Gate {
         }
         self.asks = None;
         Verdict::TakesPart
+    }
+
+    /// Lets no majority do. An erased founder and one that has missed the first entries are a majority that knows of no group.
+    pub(crate) const fn await_all_founders(&mut self) {
+        if let Some(asks) = &mut self.asks {
+            asks.needs_all = true;
+        }
     }
 
     /// Whether this node still asks whether the group exists.

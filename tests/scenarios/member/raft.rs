@@ -27,6 +27,14 @@ fn unfounded(seed: u64) -> Group {
     Group::new(&Group::config(3).with_limits(limits), Shop::default(), seed).unwrap()
 }
 
+/// Three founders that have accepted each other, and have no entry yet.
+fn acquainted(seed: u64) -> Group {
+    let mut group = unfounded(seed);
+    assert_soon(&mut group, |it| it.members().all(|it| it.status() == Status::Running));
+    assert!(group.members().all(|it| it.leader().is_none()));
+    group
+}
+
 fn start_with(group: &mut Group, at: usize, disk: Disk) {
     group.hosts[at].disk = disk;
     group.start(at).unwrap();
@@ -124,7 +132,7 @@ fn a_disk_of_another_group_stops_and_is_still_good_in_its_own() {
 
 #[test]
 fn a_founder_with_other_limits_stays_outside() {
-    let group = &mut unfounded(1);
+    let group = &mut acquainted(1);
     group.config = Group::config(3);
     start_with(group, 2, Disk::default());
     assert_eq!(stock(group, 1), Outcome::Done(1));
@@ -197,8 +205,8 @@ fn neither_a_stranger_nor_the_last_member_is_removed() {
 }
 
 #[test]
-fn a_founder_that_was_down_or_never_ran_learns_of_its_removal() {
-    for group in &mut [unfounded(1), founded(3, 1)] {
+fn a_founder_that_was_down_learns_of_its_removal() {
+    for group in &mut [acquainted(1), founded(3, 1)] {
         group.crash(2);
         assert_eq!(stock(group, 1), Outcome::Done(1));
         remove(group, 0, 3).unwrap();
@@ -206,6 +214,20 @@ fn a_founder_that_was_down_or_never_ran_learns_of_its_removal() {
         group.start(2).unwrap();
         assert_status(group, 2, Status::Left);
     }
+}
+
+#[test]
+fn an_erased_founder_founds_nothing_with_one_that_has_forgotten_it() {
+    let group = &mut acquainted(1);
+    group.crash(2);
+    assert_eq!(stock(group, 1), Outcome::Done(1));
+    group.crash(1);
+    start_with(group, 0, Disk::default());
+    group.start(2).unwrap();
+    group.run(Span::secs(30));
+    assert!(group.members().all(|it| it.leader().is_none()));
+    group.start(1).unwrap();
+    assert_eq!(stock(group, 1), Outcome::Done(2));
 }
 
 #[test]

@@ -78,9 +78,8 @@ impl End {
             quorate::pbft::Config::lan(Slot::new(0), roll.members(), 0),
             roll.scope(council, 1, 0),
         );
-        stable.stable.signers.shared(known).len() > liars
+        stable.vouches_for(state_digest(state), stable.stable.signers.shared(known).len(), liars)
             && Verifier::new(roll, scope, &machine).stable(stable.clone(), true).is_ok()
-            && state_digest(state) == stable.stable.checkpoint.state
     }
 
     /// The charter in the state.
