@@ -119,13 +119,19 @@ impl Gate {
 
     /// Rule 3 does not hold against a node that knows this founder and has applied an entry. Otherwise this founder's
     /// [doubts](Self::doubts) would keep it out of a group whose majority has taken another founder's second disk.
+    /// Nor does it hold if this founder has no entry, and each disk in dispute is in no group: then no two logs meet.
     pub(crate) fn follow_majority<A>(
         &mut self,
         book: &Book<A>,
         by: (&Description, &Progress),
         known: &[MemberId],
     ) {
-        if by.1.has_applied && known.contains(&self.me.node) {
+        let is_harmless = |id: &MemberId| {
+            self.kept.peers.get(&id.node).is_none_or(|it| it.incarnation == id.incarnation)
+                || self.founders_said.get(&id.node).is_some_and(|it| !it.is_founded)
+        };
+        let risks_nothing = self.is_blank() && known.iter().all(is_harmless);
+        if (by.1.has_applied || risks_nothing) && known.contains(&self.me.node) {
             let met = core::mem::take(&mut self.kept.peers);
             if !self.follow_founders(book, by, known) {
                 self.kept.peers = met;

@@ -302,7 +302,8 @@ fn seeds() -> impl Iterator<Item = u64> {
 
 #[test]
 fn a_disk_that_is_erased_during_the_founding_stops_no_other_founder() {
-    for seed in seeds() {
+    // With the last seed, two founders meet different disks of the third.
+    for seed in seeds().chain([2962]) {
         let group = &mut unfounded(seed);
         group.faults = Faults { late: 200, ..LOSSY };
         let millis = group.rng.below(20 << (seed % 6));
