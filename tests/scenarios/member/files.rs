@@ -97,3 +97,23 @@ fn a_member_is_plain_data() {
     let [one, other] = [(); 2].map(|()| founded::<Full>(4, 4));
     assert!(is_plain(member(&one, 0), member(&other, 0)));
 }
+
+/// `format-1` has files with an image, a snapshot and later records. Never write them anew.
+fn open_format_1<M: ShopMode>(name: &str, founders: usize, figures: [u64; 3]) {
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scenarios/member/format-1");
+    let group = &mut founded::<M>(founders as u64, 1);
+    group.flights.clear();
+    for at in 0..founders {
+        group.crash(at);
+        group.hosts[at].disk.durable =
+            [Vec::new(), std::fs::read(format!("{folder}/{name}-{at}")).unwrap()];
+        group.start(at).unwrap();
+    }
+    assert_reaches(group, founders, figures);
+}
+
+#[test]
+fn the_files_of_the_first_release_open() {
+    open_format_1::<Plain>("raft", 1, [5, 0, 1]);
+    open_format_1::<Full>("merging-hybrid", 4, [5, 7, 1]);
+}
