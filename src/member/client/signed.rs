@@ -4,7 +4,7 @@ use super::{Context, Outcome, Output, Own, Refusal};
 use crate::bounded::{List, Map};
 use crate::client::broadcast::{self, Answer, Input, Kind};
 use crate::codec::{Codec, decode_all};
-use crate::group::Decree;
+use crate::group::{Decree, OPERATOR};
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Digest, EntryId, Members, NodeId, Slot};
 use crate::limits::MOST;
@@ -170,21 +170,7 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
             (Reply::Rejected, _, Some(_)) => Err(Refusal::UnknownKey),
             (Reply::Signed, Some(Verdict::Last(number)), Some(numbers)) => {
                 let _ = numbers.insert(from, number);
-                if numbers.len() >= quorum::correct(contacts.len()) {
-                    // The highest number that a correct member has reached, so no liar uses the numbers up.
-                    let is_supported = |number: &&u64| {
-                        numbers.values().filter(|it| it >= number).count()
-                            > quorum::liars(contacts.len())
-                    };
-                    (self.last, self.is_numbered) = (
-                        numbers
-                            .values()
-                            .filter(is_supported)
-                            .fold(self.last, |last, it| last.max(*it)),
-                        true,
-                    );
-                    self.begin(cx);
-                }
+                self.adopt_number(quorum::correct(contacts.len()), cx);
                 return;
             }
             (Reply::Signed, Some(verdict), None) => Ok(verdict),
@@ -195,8 +181,28 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
         self.step(Input::Reply { from, sequence: 1, answer: Answer { at, answer } }, cx);
     }
 
+    /// Ends the question and sends the request, if so many members have answered.
+    fn adopt_number(&mut self, least: usize, cx: &mut Context<'_, R>) {
+        let numbers = self.round.as_ref().and_then(|it| it.numbers.as_ref());
+        let Some(numbers) = numbers.filter(|it| it.len() >= least) else { return };
+        // The highest number that a correct member has reached, so no liar uses the numbers up.
+        let liars = quorum::liars(cx.own.config.contacts.len());
+        let is_supported =
+            |number: &&u64| numbers.values().filter(|it| it >= number).count() > liars;
+        self.last = numbers.values().filter(is_supported).fold(self.last, |last, it| last.max(*it));
+        self.is_numbered = true;
+        self.begin(cx);
+    }
+
     pub(super) fn settle(&mut self, cx: &mut Context<'_, R>) {
         if self.deadline().is_some_and(|at| at <= cx.now.mono) {
+            if self.id == OPERATOR && cx.now.mono < self.gives_up_at {
+                // One contact may have been removed, by the very request that is repeated. A number that is too low only makes it void.
+                self.adopt_number(
+                    quorum::correct(cx.own.config.contacts.len()).saturating_sub(1),
+                    cx,
+                );
+            }
             self.step(Input::Tick, cx);
         }
     }

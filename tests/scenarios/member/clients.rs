@@ -60,3 +60,15 @@ fn a_read_ends_well_only_at_a_member_that_reaches_a_quorum() {
         assert!(group.hosts.iter().all(|it| it.told.last() == Some(&end)));
     }
 }
+
+#[test]
+fn an_operator_can_repeat_a_removal_while_another_member_is_down() {
+    let (group, removal) =
+        (&mut founded::<Full>(5, 4), Request::Remove(quorate::id::NodeId::new(5)));
+    group.crash(3);
+    for _ in 0..2 {
+        group.users[OPERATOR] = group.new_user(OPERATOR).unwrap();
+        assert_eq!(group.ask(OPERATOR, &removal), Ok(Outcome::Changed));
+        group.run(Span::secs(5));
+    }
+}
