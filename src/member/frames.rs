@@ -2,8 +2,8 @@
 //!
 //! A fragment names its message by a digest of the content. So when a protocol repeats a message, the repetition fills the gaps.
 
-use super::Output;
 use super::mode::{Context, Run};
+use super::{Bytes, Output};
 use crate::bounded::{List, Map};
 use crate::codec::{Count, NoRoom, Sink, digest};
 use crate::event::{Event, Ignored};
@@ -72,29 +72,48 @@ impl Context<'_> {
     /// Sends a message to another node.
     pub(super) fn send(&mut self, to: NodeId, message: Encoding<'_>) {
         let head = Head { group: self.own.group, run: self.own.run, fragment: None };
-        match bytes_of(self.own.config.frame, encoding!(head; |sink| message(sink))) {
-            Some(bytes) => self.output(Output::Send { to, bytes }),
-            None => self.send_fragments(to, head, message).unwrap_or_else(|| {
-                self.event(Event::Unheeded { from: self.own.node, why: Ignored::NoRoom });
-            }),
+        let (frame, seed) = (self.own.config.frame, self.now.mono.as_micros());
+        if head
+            .frames((frame, seed), message, &mut |bytes| self.output(Output::Send { to, bytes }))
+            .is_none()
+        {
+            self.event(Event::Unheeded { from: self.own.node, why: Ignored::NoRoom });
         }
+    }
+}
+
+impl Head {
+    /// Makes the frames of a message, of at most `frame` bytes each. `None` if it is too long.
+    pub(super) fn frames(
+        self,
+        (frame, seed): (usize, u64),
+        message: Encoding<'_>,
+        out: &mut dyn FnMut(Bytes),
+    ) -> Option<()> {
+        bytes_of(frame, encoding!(self; |sink| message(sink)))
+            .map(&mut *out)
+            .or_else(|| self.fragments((frame, seed), message, out))
     }
 
     #[inline(never)]
-    fn send_fragments(&mut self, to: NodeId, head: Head, message: Encoding<'_>) -> Option<()> {
-        let (whole, frame): (Message, _) = (bytes_of(MESSAGE, message)?, self.own.config.frame);
-        let with = |it| Head { fragment: Some(it), ..head };
+    fn fragments(
+        self,
+        (frame, seed): (usize, u64),
+        message: Encoding<'_>,
+        out: &mut dyn FnMut(Bytes),
+    ) -> Option<()> {
+        let whole: Message = bytes_of(MESSAGE, message)?;
+        let with = |it| Self { fragment: Some(it), ..self };
         let all = whole.chunks(frame.saturating_sub(Count::of(&with(Fragment::default()))).max(1));
         let (digest, count) = (digest(&whole), u16::try_from(all.len()).ok()?);
         // A full buffer drops the end of a burst, so each repetition begins at another fragment.
-        let first =
-            usize::try_from(Rng::new(self.now.mono.as_micros()).below(count.into())).ok()?;
+        let first = usize::try_from(Rng::new(seed).below(count.into())).ok()?;
         for (part, nth) in all.zip(0..count).cycle().skip(first).take(count.into()) {
             let bytes = bytes_of(
                 frame,
                 encoding!(with(Fragment { digest, count, nth }); |sink| sink.put(part)),
             )?;
-            self.output(Output::Send { to, bytes });
+            out(bytes);
         }
         Some(())
     }

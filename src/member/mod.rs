@@ -79,6 +79,8 @@ pub mod client;
 mod config;
 mod encoded;
 mod frames;
+#[cfg(feature = "alloc")]
+pub mod fuzz;
 mod hybrid;
 mod interface;
 mod journal;

@@ -69,7 +69,7 @@ impl Seal {
     }
 
     /// The seal with which these bytes begin.
-    fn at(bytes: &[u8]) -> Option<Self> {
+    pub(super) fn at(bytes: &[u8]) -> Option<Self> {
         let (_, content) = Records(bytes).split().filter(|it| it.0 == Kind::Seal as u8)?;
         let words @ [salt, number, durable, checksum, _] = decode_all(content).ok()?;
         Some(Self { salt, number, durable, checksum }).filter(|it| it.words() == words)

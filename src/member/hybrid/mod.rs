@@ -6,6 +6,8 @@ mod council;
 mod critical;
 mod generations;
 mod keyring;
+#[cfg(feature = "alloc")]
+pub(super) mod liar;
 mod messages;
 mod recovery;
 

@@ -1,16 +1,26 @@
 //! Members and clients in memory, with a network that misbehaves and disks that lose what was not synced.
 
 mod disk;
+mod garbage;
+mod healing;
 mod keys;
+mod schedule;
+mod watch;
 
+pub use super::hybrid::liar::{false_notes, false_points};
 pub use disk::Disk;
 pub use keys::{SandboxKeys, TestKeys};
+pub use schedule::{Schedule, Setup};
+pub use watch::{Finding, Note, Observer, Watch};
 
 use super::client::{self, Outcome, Request};
+use super::frames::Head;
+use super::hybrid::liar::Liar;
 use super::{
     Bytes, Client, Config, ConfigError, Input, Keys, Member, Mode, Node, Output, Receipt,
     RecoverError, Start,
 };
+use crate::codec::Codec;
 use crate::group::OPERATOR;
 use crate::id::{ClientId, GroupId, NodeId};
 use crate::machine::{Machine, Refused};
@@ -50,6 +60,19 @@ pub struct Host<M> {
     /// The outputs that were neither bytes nor events.
     pub told: Vec<Output>,
     sync: Option<(Instant, Receipt)>,
+    /// The longest time of a sync, in microseconds.
+    slowness: u64,
+    fuse: Option<Fuse>,
+    liar: Option<Liar>,
+}
+
+/// When a process is killed in the middle of a step.
+#[derive(Clone, Copy)]
+enum Fuse {
+    /// After so many outputs.
+    After(u8),
+    /// So many outputs after it erases a file.
+    Erasing(u8),
 }
 
 /// A client. It reaches all hosts.
@@ -58,6 +81,8 @@ pub struct User<M: Mode> {
     pub client: Client<M::State, M::Keys>,
     /// How its last request has ended.
     pub outcome: Option<Outcome<ResponseOf<M>>>,
+    /// The host of the last answer before that.
+    heard: usize,
 }
 
 /// The way of a datagram, by the places of hosts and users.
@@ -89,6 +114,8 @@ pub struct Sandbox<M: Mode> {
     pub now: Now,
     /// The source of every choice.
     pub rng: Rng,
+    /// What has happened at each host, if a schedule wants to know.
+    notes: Option<Vec<(usize, Note<M::State>)>>,
 }
 
 fn client_id(user: usize) -> ClientId {
@@ -136,6 +163,7 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
             faults,
             now,
             rng: Rng::new(seed),
+            notes: None,
         };
         config
             .founders
@@ -151,13 +179,24 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
         Ok(User {
             client: Client::new(&self.config, self.rng.draw())?.signing(keys),
             outcome: None,
+            heard: 0,
         })
     }
 
     /// Starts another computer, and returns its place.
     pub fn add_host(&mut self, node: NodeId, disk: Disk) -> Result<usize, RecoverError> {
         let at = self.hosts.len();
-        self.hosts.push(Host { node, member: None, disk, sides: 1, told: Vec::new(), sync: None });
+        self.hosts.push(Host {
+            node,
+            member: None,
+            disk,
+            sides: 1,
+            told: Vec::new(),
+            sync: None,
+            slowness: 3_000,
+            fuse: None,
+            liar: None,
+        });
         self.start(at).map(|()| at)
     }
 
@@ -192,8 +231,47 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
     pub fn step(&mut self, at: usize, input: Input<'_>) -> Result<(), Refused> {
         let member =
             self.hosts.get_mut(at).and_then(|it| it.member.as_mut()).ok_or(Refused::Stopped)?;
-        for output in member.step_vec(self.now, input)? {
+        let mut outputs = member.step_vec(self.now, input)?;
+        if let Some(notes) = &mut self.notes {
+            let is_due = member.deadline().is_some_and(|it| it <= self.now.mono);
+            notes.push((
+                at,
+                if input == Input::Tick { Note::Ticked { is_due } } else { Note::Stepped },
+            ));
+            notes.extend(outputs.iter().filter_map(|it| {
+                Some((
+                    at,
+                    match it {
+                        Output::Readable(number) => Note::Read(*number, member.state().clone()),
+                        Output::Send { bytes, .. } => {
+                            Head::decode(&mut &**bytes).ok()?.fragment.map(|_| Note::Fragment)?
+                        }
+                        Output::Erase { .. } if member.status() == super::Status::Running => {
+                            Note::Image
+                        }
+                        Output::Erase { .. }
+                        | Output::Append { .. }
+                        | Output::Sync(_)
+                        | Output::Answer { .. } => return None,
+                        other => Note::Output(other.clone()),
+                    },
+                ))
+            }));
+        }
+        if let Some(liar) = self.hosts.get_mut(at).and_then(|it| it.liar.as_mut()) {
+            outputs = liar.step(input, outputs);
+        }
+        for output in outputs {
             let host = self.hosts.get_mut(at).ok_or(Refused::Stopped)?;
+            host.fuse = match (host.fuse, &output) {
+                (Some(Fuse::After(0)), _) => {
+                    (host.member, host.sync) = (None, None);
+                    break;
+                }
+                (Some(Fuse::After(left)), _) => Some(Fuse::After(left.saturating_sub(1))),
+                (Some(Fuse::Erasing(left)), Output::Erase { .. }) => Some(Fuse::After(left)),
+                (other, _) => other,
+            };
             match output {
                 Output::Send { to, bytes } => {
                     let sides = host.sides;
@@ -206,8 +284,10 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
                 Output::Append { file, bytes } => host.disk.write(file, Some(bytes)),
                 Output::Sync(receipt) => {
                     host.disk.begin_sync();
-                    host.sync =
-                        Some((self.now.mono.after(Span::micros(self.rng.below(3_000))), receipt));
+                    host.sync = Some((
+                        self.now.mono.after(Span::micros(self.rng.below(host.slowness))),
+                        receipt,
+                    ));
                 }
                 Output::Event(_) => {}
                 other => host.told.push(other),
@@ -295,7 +375,11 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
                     self.step(to, Input::Request { from: from as u64, bytes })
                 }
                 Route::Answer(from, to) => {
-                    self.step_user(to, client::Input::Answer { from: node(from), bytes })
+                    let input = client::Input::Answer { from: node(from), bytes };
+                    if let Some(user) = self.users.get_mut(to).filter(|it| it.outcome.is_none()) {
+                        user.heard = from;
+                    }
+                    self.step_user(to, input)
                 }
             };
         }

@@ -1,0 +1,108 @@
+//! What a [schedule](super::Schedule) sees, and the guarantees that hold for any state machine.
+
+use crate::id::NodeId;
+use crate::member::client::{Outcome, Request};
+use crate::member::{Output, RecoverError, State, Status};
+use crate::state_machine::Position;
+use crate::time::Instant;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::{format, string::String};
+
+/// After so many ticks in a row, a deadline must lie ahead.
+const TICKS: u32 = 16;
+
+/// The name of a violated guarantee, and what has happened.
+pub type Finding = (&'static str, String);
+
+/// Something that has happened at a node. Notes about clients or the whole group have the node zero.
+#[derive(Clone, Debug)]
+#[expect(missing_docs, reason = "the names say it")]
+pub enum Note<S: State> {
+    Stepped,
+    Ticked {
+        is_due: bool,
+    },
+    /// Any but bytes to send or to store.
+    Output(Output),
+    Fragment,
+    Image,
+    Started(Result<(), RecoverError>),
+    /// What the schedule has done.
+    Did(&'static str),
+    Lies,
+    /// Its files are gone.
+    Erased,
+    /// The group is asked to remove it.
+    Dismissed,
+    /// A request of the client at this place.
+    Asked(usize, Request<S::Command>),
+    /// Its end. The node is the last that has answered.
+    Ended(usize, Outcome<S::Response>),
+    Reading(u64),
+    Read(u64, S),
+    /// The group has not done this in time, although the faults have ended.
+    Stuck(String),
+}
+
+/// Supplies the commands of a schedule, and judges what comes of them.
+#[expect(clippy::missing_errors_doc, reason = "each is a violated guarantee")]
+pub trait Observer<S: State> {
+    /// A command. If `may_diverge`, a member without a quorum may get it.
+    fn command(&mut self, choice: u8, may_diverge: bool) -> Option<S::Command>;
+    /// Something has happened.
+    fn note(&mut self, _: Instant, _: NodeId, _: &Note<S>) -> Result<(), Finding> {
+        Ok(())
+    }
+    /// A correct member has another state.
+    fn applied(&mut self, node: NodeId, at: Position, state: &S) -> Result<(), Finding>;
+    /// Checks that a state lacks nothing. That must come to hold after the faults.
+    fn is_complete(&self, _: &S) -> Result<(), Finding> {
+        Ok(())
+    }
+}
+
+/// Checks that correct members keep running.
+#[derive(Default)]
+pub struct Watch {
+    /// The liars, and the nodes that have lost their files.
+    pub(super) faulty: BTreeSet<NodeId>,
+    dismissed: BTreeSet<NodeId>,
+    ticks: BTreeMap<NodeId, u32>,
+}
+
+impl Watch {
+    /// Takes the next note.
+    ///
+    /// # Errors
+    /// The guarantee that it violates.
+    pub fn note<S: State>(&mut self, node: NodeId, note: &Note<S>) -> Result<(), Finding> {
+        let fail = |name, what: &str| Err((name, format!("node {node} {what}")));
+        match note {
+            Note::Lies | Note::Erased => _ = self.faulty.insert(node),
+            Note::Dismissed => _ = self.dismissed.insert(node),
+            Note::Stuck(what) => return Err(("M9", format!("after the faults, {what}"))),
+            _ if self.faulty.contains(&node) => {}
+            Note::Started(Err(error)) => return fail("M6", &format!("cannot start: {error}")),
+            Note::Output(Output::Status(Status::Stopped(why))) => {
+                return fail("M6", &format!("stops: {why:?}"));
+            }
+            Note::Output(Output::Status(Status::Left)) if !self.dismissed.contains(&node) => {
+                return fail("M6", "leaves unasked");
+            }
+            Note::Output(Output::Evidence { by, .. } | Output::Foreign(by))
+                if !self.faulty.contains(by) =>
+            {
+                return fail("M7", &format!("accuses the correct node {by}"));
+            }
+            Note::Ticked { is_due } => {
+                let count = self.ticks.entry(node).or_default();
+                *count = if *is_due { count.saturating_add(1) } else { 0 };
+                if *count > TICKS {
+                    return fail("M8", "stays due however often it ticks");
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
