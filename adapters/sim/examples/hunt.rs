@@ -2,14 +2,14 @@
 //! `quorate sim run`. It is a program of its own so that it compiles quickly after each change of
 //! the code.
 //!
-//! `hunt raft|replica|node|raft-node|group|partition|pbft|council|sense FIRST END` runs the seeds from FIRST to END, without END.
+//! `hunt raft|replica|node|raft-node|group|partition|member|pbft|council|sense FIRST END` runs the seeds from FIRST to END, without END.
 //! `raft-node` is `--machine node --kind raft`.
 //! With a folder as a fourth argument, it writes the event log of the failing run there. Runs of
 //! `raft` and `replica` are reduced to a short failing run first.
 
 use quorate_sim::swarm::oracle::Violation;
 use quorate_sim::swarm::run::{Machine, Plan, run, shrink};
-use quorate_sim::{byzantine, detection, hybrid, nodes, partition};
+use quorate_sim::{byzantine, detection, hybrid, member, nodes, partition};
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -20,6 +20,7 @@ enum Simulator {
     Nodes(fn(u64, bool) -> nodes::Report),
     Hybrid,
     Partition,
+    Member,
     Byzantine(fn(u64, Option<usize>, bool) -> byzantine::Report),
     Detection,
 }
@@ -38,6 +39,7 @@ impl Simulator {
             }
             "group" => Some(Self::Hybrid),
             "partition" => Some(Self::Partition),
+            "member" => Some(Self::Member),
             "pbft" => Some(Self::Byzantine(byzantine::run)),
             "council" => Some(Self::Byzantine(byzantine::hosted::run)),
             "sense" => Some(Self::Detection),
@@ -53,6 +55,9 @@ impl Simulator {
             Self::Nodes(run) => run(seed, false).violation,
             Self::Hybrid => hybrid::run(seed, None, false).violation,
             Self::Partition => partition::run(seed, false).violation,
+            Self::Member => {
+                member::run(seed, None, false).violation.map(|it| violation(it.0, it.1))
+            }
             Self::Byzantine(run) => {
                 let broken = run(seed, None, false).broken?;
                 Some(violation(broken.promise, broken.what))
@@ -76,6 +81,7 @@ impl Simulator {
             Self::Hybrid => hybrid::run(seed, None, true).story.unwrap_or_default(),
             Self::Partition => partition::run(seed, true).story.unwrap_or_default(),
             Self::Byzantine(run) => run(seed, None, true).story.unwrap_or_default(),
+            Self::Member => member::run(seed, None, true).story.unwrap_or_default(),
             Self::Detection => violation.to_string(),
         }
     }
@@ -113,7 +119,7 @@ fn main() -> ExitCode {
 
 fn usage() -> ExitCode {
     eprintln!(
-        "usage: hunt raft|replica|node|raft-node|group|partition|pbft|council|sense FIRST END [FOLDER]"
+        "usage: hunt raft|replica|node|raft-node|group|partition|member|pbft|council|sense FIRST END [FOLDER]"
     );
     ExitCode::from(2)
 }

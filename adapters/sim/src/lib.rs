@@ -75,6 +75,8 @@ pub mod fuzz;
 pub mod history;
 #[cfg(feature = "swarm")]
 pub mod hybrid;
+#[cfg(feature = "alloc")]
+pub mod member;
 #[cfg(feature = "swarm")]
 #[doc(hidden)]
 pub mod mutation;

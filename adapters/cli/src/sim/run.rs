@@ -48,7 +48,7 @@ pub(crate) struct Run {
     /// Print every event of the runs; useful with a single seed.
     #[arg(long)]
     pub(super) story: bool,
-    /// With --machine pbft, council or group: how many members lie [default: as many as the group tolerates].
+    /// With --machine pbft, council, group or member: how many members lie [default: up to as many as the group tolerates].
     #[arg(long, value_name = "N")]
     pub(super) liars: Option<usize>,
     /// With --machine group: how many members the group begins with, 4 to 10 [default: each seed chooses 4 to 7].
@@ -81,6 +81,8 @@ pub(super) enum Machine {
     Group,
     /// Groups whose members take changes without a quorum, and merge them afterwards.
     Partition,
+    /// Whole members of the core over bytes, in all their modes, with members that lie.
+    Member,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
@@ -113,13 +115,18 @@ impl Machine {
         match self {
             Self::Raft => Some(run::Machine::Raft),
             Self::Replica => Some(run::Machine::Replica),
-            Self::Pbft | Self::Council | Self::Node | Self::Group | Self::Partition => None,
+            Self::Pbft
+            | Self::Council
+            | Self::Node
+            | Self::Group
+            | Self::Partition
+            | Self::Member => None,
         }
     }
 
     /// Whether some of its members can lie.
     const fn has_liars(self) -> bool {
-        matches!(self, Self::Pbft | Self::Council | Self::Group)
+        matches!(self, Self::Pbft | Self::Council | Self::Group | Self::Member)
     }
 
     pub(super) const fn name(self) -> &'static str {
@@ -131,6 +138,7 @@ impl Machine {
             Self::Node => "node",
             Self::Group => "group",
             Self::Partition => "partition",
+            Self::Member => "member",
         }
     }
 }
@@ -186,7 +194,8 @@ impl Run {
             | Machine::Council
             | Machine::Node
             | Machine::Group
-            | Machine::Partition => vec![
+            | Machine::Partition
+            | Machine::Member => vec![
                 ("--liars", !self.machine.has_liars() && self.liars.is_some()),
                 ("--events", self.events.is_some()),
                 ("--no-shrink", self.no_shrink),

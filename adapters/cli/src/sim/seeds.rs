@@ -1,11 +1,11 @@
-//! `quorate sim run` for the machines whose runs are not shortened: `node`, `group`, `partition`, `pbft` and
+//! `quorate sim run` for the machines whose runs are not shortened: `node`, `group`, `partition`, `member`, `pbft` and
 //! `council`.
 
 use super::run::{Machine, Run, cpu_seconds};
 use crate::output::report;
 use crate::threads::at_once;
 use quorate_sim::byzantine::hosted;
-use quorate_sim::{byzantine, hybrid, nodes, partition};
+use quorate_sim::{byzantine, hybrid, member, nodes, partition};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
@@ -81,6 +81,29 @@ impl Report for partition::Report {
     }
 }
 
+impl Report for member::Report {
+    type Marks = member::Marks;
+
+    fn seed(&self) -> u64 {
+        self.seed
+    }
+    fn sums(&self) -> (u64, u64, u64) {
+        (self.events, self.hash, self.span)
+    }
+    fn add_marks(&self, to: &mut Self::Marks) {
+        to.add(&self.marks);
+    }
+    fn lines(marks: &Self::Marks, _: Machine) -> String {
+        marks.lines()
+    }
+    fn story(&self) -> Option<&str> {
+        self.story.as_deref()
+    }
+    fn violation(&self) -> Option<(&str, String)> {
+        self.violation.as_ref().map(|(name, what)| (*name, format!("{name}: {what}")))
+    }
+}
+
 impl Report for hybrid::Report {
     type Marks = hybrid::marks::Marks;
 
@@ -142,6 +165,7 @@ pub(super) fn run(asked: &Run) -> ExitCode {
             nodes::run_kind(seed, asked.kind.unwrap_or(nodes::Kind::of(seed)), story)
         }),
         Machine::Partition => run_with(asked, partition::run),
+        Machine::Member => run_with(asked, |seed, story| member::run(seed, asked.liars, story)),
         Machine::Group => run_with(asked, |seed, story| match asked.members {
             Some(members) => hybrid::run_among(seed, members, asked.liars, story),
             None => hybrid::run(seed, asked.liars, story),

@@ -10,8 +10,9 @@ use crate::choices::Choices;
 use crate::overheard::Overheard;
 use crate::swarm::oracle::Verdict;
 use crate::world::Clocks;
+use quorate::__private::sandbox;
 use quorate::council;
-use quorate::group::{Notes, Point, Report};
+use quorate::group::Report;
 use quorate::hlc::Stamp;
 use quorate::id::{Digest, EntryId, Index, Slot, Term};
 use quorate::pbft::{self, Phase, Vote};
@@ -47,32 +48,12 @@ pub(super) struct Lies {
     count: u64,
 }
 
-/// What liars report: a log that is cut off, or one that ends in an entry that no member has. All liars invent the same
-/// entry, so that one liar too many has the support of `f + 1`.
+/// What liars report: a false log, and any time.
 pub(super) fn false_report(report: &mut Report, rng: &mut Choices) {
-    let count = report.points.len();
-    match rng.below(4) {
-        0 => report.points.truncate(rng.below(count as u64 + 1) as usize),
-        1 => report.state = Some(Digest::new([6; 32])),
-        _ => {
-            let Some(first) = report.points.first().copied() else { return };
-            report.points.truncate(1);
-            let term = Term::new(Term::of_epoch(report.epoch).number() + 1_000_000);
-            let mut forged: Point = first;
-            forged.entry = EntryId::new(term, first.entry.index.next());
-            (forged.stamp, forged.digest) = (first.stamp.plus(1), Digest::new([7; 32]));
-            let _ = report.points.push(forged);
-        }
+    if sandbox::false_points(report, &mut |it| rng.below(it)).is_none() {
+        return;
     }
     report.time = Stamp::at_millis((rng.draw() >> 20) * rng.below(2));
-}
-
-/// What liars add to a report: any leader, also one that is no member, and any knowledge of the queue.
-pub(super) fn false_notes(notes: &mut Notes, rng: &mut Choices) {
-    notes.leader = Some(Slot::new(rng.pick([0, 1, 2, 3, 4, 40])));
-    notes.unfit = (0..8).filter(|_| rng.below(2) == 0).map(Slot::new).collect();
-    notes.closing = Span::micros(rng.pick([0, 1, u64::MAX]));
-    notes.known = rng.pick([0, notes.known, u32::MAX]);
 }
 
 impl HybridGroup {

@@ -2,12 +2,13 @@
 
 use super::coverage::Mark;
 use super::group::{Flight, HybridGroup};
-use super::liar::{false_notes, false_report};
+use super::liar::false_report;
 use super::member::{Effect, Packet, Request, Task};
 use crate::raft::Outputs;
 use crate::replica::Record;
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::{Verdict, ensure};
+use quorate::__private::sandbox::false_notes;
 use quorate::council::{self, Work};
 use quorate::event::Event;
 use quorate::group::{Answer, Decree, Input, Output, client_of};
@@ -323,7 +324,7 @@ impl HybridGroup {
                     | Decree::ReportForRequests { notes, .. } = &mut decree
                         && is_liar
                     {
-                        false_notes(notes, &mut self.world.rng);
+                        false_notes(notes, &mut |it| self.world.rng.below(it));
                     }
                     if let Decree::Report(report)
                     | Decree::AnnotatedReport { report, .. }

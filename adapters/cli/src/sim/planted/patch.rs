@@ -70,8 +70,7 @@ impl Patch {
         if name != file {
             return Err(format!("it is named `{name}`; name it as its file"));
         }
-        let known =
-            "raft, replica, node, raft-node, group, partition, pbft, council, sense, server";
+        let known = "raft, replica, node, raft-node, group, partition, member, pbft, council, sense, server";
         if known.split(", ").all(|it| it != machine) {
             return Err(format!("`{machine}` is no machine; write one of {known}"));
         }

@@ -1,0 +1,54 @@
+//! Counts the situations that runs of whole members reach.
+
+use super::ledger::Ledger;
+use quorate::__private::sandbox::Note;
+use quorate::Event;
+use quorate::member::client::Outcome;
+use quorate::member::{Output, Status};
+use std::collections::BTreeMap;
+
+/// How often each situation has occurred.
+#[derive(Clone, Debug, Default)]
+pub struct Marks(BTreeMap<&'static str, u64>);
+
+impl Marks {
+    pub(super) fn count(&mut self, note: &Note<Ledger>) {
+        let what = match note {
+            Note::Did(what) => what,
+            Note::Lies => "liars",
+            Note::Erased => "disks erased",
+            Note::Fragment => "fragments",
+            Note::Image => "images",
+            Note::Read(..) => "reads",
+            Note::Ended(_, Outcome::Done(_)) => "commands answered",
+            Note::Ended(_, Outcome::Unmerged(_)) => "commands answered without a quorum",
+            Note::Ended(_, Outcome::Changed) => "generations",
+            Note::Ended(_, Outcome::Refused(_)) => "requests refused",
+            Note::Output(Output::Evidence { .. }) => "pieces of evidence",
+            Note::Output(Output::Status(Status::Left)) => "members that left",
+            Note::Output(Output::Event(event)) => match event {
+                Event::ViewEntered { view } if view.number() > 0 => "view changes",
+                Event::Installed { .. } => "states fetched",
+                Event::Misled { .. } => "members misled",
+                Event::EpochOpened { .. } => "epochs opened",
+                Event::SessionEvicted { .. } => "sessions evicted",
+                _ => return,
+            },
+            _ => return,
+        };
+        *self.0.entry(what).or_default() += 1;
+    }
+
+    /// Adds the counts of another run.
+    pub fn add(&mut self, other: &Self) {
+        other.0.iter().for_each(|(what, count)| *self.0.entry(what).or_default() += count);
+    }
+
+    /// One line for each situation that has occurred.
+    #[must_use]
+    pub fn lines(&self) -> String {
+        let lines: String =
+            self.0.iter().map(|(what, count)| format!("\n  {count:>10}  {what}")).collect();
+        format!("marks       {} hit{lines}", self.0.len())
+    }
+}

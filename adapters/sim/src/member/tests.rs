@@ -1,0 +1,119 @@
+//! The runs reach what matters, and each oracle notices its violation.
+
+use super::*;
+use quorate::__private::sandbox::Watch;
+use quorate::member::client::{Outcome, Refusal, Request};
+use quorate::member::{Bytes, Output, RecoverError, Status, Stop};
+
+const NODE: NodeId = NodeId::new(1);
+
+#[test]
+fn a_few_seeds_keep_the_guarantees_and_reach_what_matters() {
+    let mut marks = Marks::default();
+    for seed in 0..16 {
+        let report = run(seed, None, false);
+        assert_eq!(report.violation, None, "seed {seed}");
+        marks.add(&report.marks);
+    }
+    let needed = "view changes,evidence,states fetched,fragments,images,generations,twins,misled,reads,without a quorum,two outputs,that left";
+    needed.split(',').for_each(|it| assert!(marks.lines().contains(it), "{it}"));
+    assert_eq!(run(3, None, false).hash, run(3, None, true).hash);
+}
+
+#[test]
+fn one_liar_too_many_deceives_a_client_and_stalls_a_group() {
+    for names in [&["M2", "M3"][..], &["M9"]] {
+        assert!(
+            (0..60)
+                .filter_map(|it| run(it, Some(2), false).violation)
+                .any(|it| names.contains(&it.0)),
+            "{names:?}"
+        );
+    }
+}
+
+fn ledger(list: &[(u64, bool)], count: i64) -> Ledger {
+    let mut it = Ledger { list: list.to_vec(), ..Ledger::new() };
+    let at =
+        Position { entry: quorate::id::EntryId::ZERO, stamp: quorate::hlc::Stamp::at_millis(1) };
+    it.counters.join(&it.counters.add(it.counters.dot_at(at), &1, count).unwrap()).unwrap();
+    it
+}
+
+/// The first guarantee that these notes violate, or the states after them.
+fn violated(notes: &[Note<Ledger>], states: &[Ledger]) -> Option<&'static str> {
+    let (mut oracle, mut watch) = (Oracle::default(), Watch::default());
+    let noted = notes.iter().try_for_each(|it| oracle.note(NODE, it).and(watch.note(NODE, it)));
+    let applied =
+        states.iter().try_for_each(|it| oracle.applied(NODE, it).and(oracle.is_complete(it)));
+    noted.and(applied).err().map(|it| it.0)
+}
+
+#[test]
+fn a_command_that_is_doubled_refused_forged_lost_or_moved_is_noticed() {
+    for lies in [false, true] {
+        let kind = if lies { Request::Critical } else { Request::Normal };
+        let ask = |user, number| Note::Asked(user, kind(Command::List(number, String::new())));
+        for (outcome, lists, name) in [
+            (Outcome::Done(0), &[&[1, 2][..]][..], None),
+            (Outcome::Done(0), &[&[1, 1]], Some("M1")),
+            (Outcome::Refused(Refusal::Unavailable), &[&[1]], Some("M2")),
+            (Outcome::Unknown, &[&[3]], Some("M2")),
+            (Outcome::Done(0), &[&[]], Some("M3")),
+            (Outcome::Done(0), &[&[2, 1]], Some("M3")),
+            (Outcome::Unknown, &[&[1], &[2]], Some("M3")),
+        ] {
+            let notes = [
+                if lies { Note::Lies } else { Note::Stepped },
+                ask(0, 1),
+                ask(1, 2),
+                Note::Ended(0, outcome),
+            ];
+            let states =
+                lists.iter().map(|it| ledger(&Vec::from_iter(it.iter().map(|it| (*it, lies))), 0));
+            assert_eq!(violated(&notes, &Vec::from_iter(states)), name, "{lists:?}");
+        }
+    }
+}
+
+#[test]
+fn a_change_that_is_not_merged_exactly_once_is_noticed() {
+    let notes =
+        [Note::Asked(0, Request::Anyway(Command::Count(1))), Note::Ended(0, Outcome::Unmerged(0))];
+    assert_eq!(
+        [0, 1, 2].map(|it| violated(&notes, &[ledger(&[], it)])),
+        [Some("M5"), None, Some("M1")]
+    );
+}
+
+#[test]
+fn a_read_behind_an_answer_or_another_read_is_noticed() {
+    for shown in [Note::Ended(0, Outcome::Done(0)), Note::Read(1, ledger(&[(1, false)], 0))] {
+        let asked = Note::Asked(0, Request::Normal(Command::List(1, String::new())));
+        let mut notes =
+            [asked, Note::Reading(1), shown, Note::Reading(2), Note::Read(2, Ledger::new())];
+        assert_eq!(violated(&notes, &[]), Some("M4"));
+        notes.swap(2, 3);
+        assert_eq!(violated(&notes, &[]), None);
+    }
+}
+
+#[test]
+fn a_correct_member_that_stops_is_accused_or_spins_is_noticed() {
+    for (note, name) in [
+        (Note::Started(Err(RecoverError::Damaged)), "M6"),
+        (Note::Output(Output::Status(Status::Stopped(Stop::LostDisk))), "M6"),
+        (Note::Output(Output::Status(Status::Left)), "M6"),
+        (
+            Note::Output(Output::Evidence {
+                by: NODE,
+                statement: Bytes::new(),
+                proof: Bytes::new(),
+            }),
+            "M7",
+        ),
+        (Note::Ticked { is_due: true }, "M8"),
+    ] {
+        assert_eq!(violated(&vec![note; 20], &[]), Some(name));
+    }
+}
