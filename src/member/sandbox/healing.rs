@@ -51,7 +51,10 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         self.reach(&|it| Ok(complete(it).is_ok()))?;
         complete(self)?;
         let last = self.group.hosts.iter().rposition(|it| self.is_correct_member(it.node));
-        let Some(at) = last.filter(|_| Self::is_hybrid()) else { return Ok(()) };
+        // With Raft alone, only a leader turns a joining node away, so the others must still be a majority.
+        let can_spare =
+            Self::is_hybrid() || self.correct().skip(1).count() > self.members.len() / 2;
+        let Some(at) = last.filter(|_| can_spare) else { return Ok(()) };
         self.erase(at)?;
         self.require("a member with erased files does not stop", &|it| {
             Ok(it.group.hosts.get(at).and_then(|it| it.member.as_ref()).map(Member::status)

@@ -66,8 +66,8 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
             sessions: 8 << rng.below(4),
             ..SERVER
         };
-let least = if Self::is_hybrid() { limits.entries_for_group() } else { 16 };
-let limits = Limits { entries: least << rng.below(3), ..limits };
+        let least = if Self::is_hybrid() { limits.entries_for_group() } else { 16 };
+        let limits = Limits { entries: least << rng.below(3), ..limits };
         let config = Sandbox::<M>::config(setup.founders as u64)
             .with_limits(limits)
             .with_frame_size(setup.frame);
@@ -167,10 +167,10 @@ let limits = Limits { entries: least << rng.below(3), ..limits };
     }
 
     fn fault(&mut self, action: u8, choice: u8, at: usize) -> Result<(), Finding> {
-        let Sandbox { hosts, rng, faults, config, .. } = &mut self.group;
+        let may_erase = self.may_erase();
+        let Sandbox { hosts, rng, faults, .. } = &mut self.group;
         let Some(host) = hosts.get_mut(at) else { return Ok(()) };
-        let (node, may_fail) =
-            (host.node, self.watch.faulty.len() < quorum::liars(config.founders.len()));
+        let node = host.node;
         let what = match action {
             ..230 => {
                 hosts.iter_mut().for_each(|it| it.sides = 1);
@@ -215,13 +215,25 @@ let limits = Limits { entries: least << rng.below(3), ..limits };
                 self.start_all()?;
                 "power failures of all"
             }
-            255 if may_fail && Self::is_hybrid() => return self.erase(at),
+            255 if may_erase => return self.erase(at),
             _ => {
                 self.group.crash(at);
                 "power failures"
             }
         };
         self.note(node, &Note::Did(what))
+    }
+
+    /// Whether the group tolerates another lost disk. With Raft alone, all members must have the first entries.
+    fn may_erase(&self) -> bool {
+        let (faulty, founders) = (self.watch.faulty.len(), self.group.config.founders.len());
+        if Self::is_hybrid() {
+            return faulty < quorum::liars(founders);
+        }
+        let is_founded = |it: &Member<M>| it.applied().entry.index.number() > 16;
+        faulty < founders.saturating_sub(1) / 2
+            && self.change.is_none()
+            && self.correct().all(|it| it.is_some_and(is_founded))
     }
 
     pub(super) fn erase(&mut self, at: usize) -> Result<(), Finding> {
@@ -280,8 +292,7 @@ let limits = Limits { entries: least << rng.below(3), ..limits };
 
     /// Begins to remove this node, or to add one. The operator waits until the last new member takes part.
     fn plan_change(&mut self, node: NodeId) -> Result<(), Finding> {
-        if !Self::is_hybrid()
-            || self.change.is_some()
+        if self.change.is_some()
             || !self.correct().last().flatten().is_some_and(|it| it.status() == Status::Running)
         {
             return Ok(());
@@ -298,13 +309,25 @@ let limits = Limits { entries: least << rng.below(3), ..limits };
         Ok(())
     }
 
-    /// Repeats the change that is under way.
+    /// Repeats the change that is under way. With Raft alone, a node joins by itself, and the host `at` is asked for a removal.
     pub(super) fn operate(&mut self, at: usize) -> Result<(), Finding> {
         let Some(node) = self.change.filter(|_| self.is_idle(OPERATOR)) else { return Ok(()) };
-        let _ = at;
         match (Sandbox::<M>::node(node.number()).key, self.members.contains(&node)) {
             (Some(key), false) => self.ask(OPERATOR, Request::Add(node, key)),
-            _ => self.ask(OPERATOR, Request::Remove(node)),
+            (Some(_), true) => self.ask(OPERATOR, Request::Remove(node)),
+            (None, was_member) => {
+                if was_member {
+                    let _ = self.group.step(at, Input::Remove(node));
+                }
+                let knows = |it: &Member<M>| {
+                    it.own.node == node || it.voters().any(|it| it == node) != was_member
+                };
+                if self.correct().all(|it| it.is_some_and(knows)) {
+                    self.end_change()
+                } else {
+                    Ok(())
+                }
+            }
         }
     }
 
