@@ -71,7 +71,7 @@ pub struct Host<M> {
 enum Fuse {
     /// After so many outputs.
     After(u8),
-    /// So many outputs after it erases a file.
+    /// So many outputs after it erases a file that has grown too long.
     Erasing(u8),
 }
 
@@ -81,8 +81,6 @@ pub struct User<M: Mode> {
     pub client: Client<M::State, M::Keys>,
     /// How its last request has ended.
     pub outcome: Option<Outcome<ResponseOf<M>>>,
-    /// The host of the last answer before that.
-    heard: usize,
 }
 
 /// The way of a datagram, by the places of hosts and users.
@@ -116,6 +114,10 @@ pub struct Sandbox<M: Mode> {
     pub rng: Rng,
     /// What has happened at each host, if a schedule wants to know.
     notes: Option<Vec<(usize, Note<M::State>)>>,
+    /// The host that each client has heard last before its outcome.
+    heard: BTreeMap<usize, usize>,
+    /// The requests so far, for a schedule to send again.
+    requests: Vec<(Route, Bytes)>,
 }
 
 fn client_id(user: usize) -> ClientId {
@@ -164,6 +166,8 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
             now,
             rng: Rng::new(seed),
             notes: None,
+            heard: BTreeMap::new(),
+            requests: Vec::new(),
         };
         config
             .founders
@@ -179,7 +183,6 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
         Ok(User {
             client: Client::new(&self.config, self.rng.draw())?.signing(keys),
             outcome: None,
-            heard: 0,
         })
     }
 
@@ -231,6 +234,7 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
     pub fn step(&mut self, at: usize, input: Input<'_>) -> Result<(), Refused> {
         let member =
             self.hosts.get_mut(at).and_then(|it| it.member.as_mut()).ok_or(Refused::Stopped)?;
+        let was_running = member.status() == super::Status::Running;
         let mut outputs = member.step_vec(self.now, input)?;
         if let Some(notes) = &mut self.notes {
             let is_due = member.deadline().is_some_and(|it| it <= self.now.mono);
@@ -246,9 +250,7 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
                         Output::Send { bytes, .. } => {
                             Head::decode(&mut &**bytes).ok()?.fragment.map(|_| Note::Fragment)?
                         }
-                        Output::Erase { .. } if member.status() == super::Status::Running => {
-                            Note::Image
-                        }
+                        Output::Erase { .. } if was_running => Note::Image,
                         Output::Erase { .. }
                         | Output::Append { .. }
                         | Output::Sync(_)
@@ -269,7 +271,9 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
                     break;
                 }
                 (Some(Fuse::After(left)), _) => Some(Fuse::After(left.saturating_sub(1))),
-                (Some(Fuse::Erasing(left)), Output::Erase { .. }) => Some(Fuse::After(left)),
+                (Some(Fuse::Erasing(left)), Output::Erase { .. }) if was_running => {
+                    Some(Fuse::After(left))
+                }
                 (other, _) => other,
             };
             match output {
@@ -332,6 +336,9 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
 
     /// The network drops what is longer than a frame.
     fn send(&mut self, route: Route, bytes: &Bytes) {
+        if let (Route::Request(..), Some(_)) = (route, &self.notes) {
+            self.requests.push((route, bytes.clone()));
+        }
         let Faults { lost, doubled, late } = self.faults;
         for chance in [1_000_u64.saturating_sub(lost), doubled] {
             if self.rng.below(1_000) < chance && bytes.len() <= self.config.frame {
@@ -376,8 +383,8 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
                 }
                 Route::Answer(from, to) => {
                     let input = client::Input::Answer { from: node(from), bytes };
-                    if let Some(user) = self.users.get_mut(to).filter(|it| it.outcome.is_none()) {
-                        user.heard = from;
+                    if self.users.get(to).is_some_and(|it| it.outcome.is_none()) {
+                        self.heard.insert(to, from);
                     }
                     self.step_user(to, input)
                 }

@@ -63,7 +63,7 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
             runs: 32,
             batch: 2 << rng.below(3),
             chunk: 64 << rng.below(5),
-            sessions: 8 << rng.below(4),
+            sessions: 4 << rng.below(4),
             ..SERVER
         };
         let least = if Self::is_hybrid() { limits.entries_for_group() } else { 16 };
@@ -127,9 +127,9 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
         self.members.contains(&node) && !self.watch.faulty.contains(&node)
     }
 
-    pub(super) fn note(&mut self, node: NodeId, note: &Note<M::State>) -> Result<(), Finding> {
-        self.observer.note(self.group.now.mono, node, note)?;
-        self.watch.note(node, note)
+    pub(super) fn note(&mut self, node: NodeId, what: &Note<M::State>) -> Result<(), Finding> {
+        self.observer.note(self.group.now.mono, node, what)?;
+        self.watch.note(node, what)
     }
 
     pub(super) fn act(&mut self, [action, choice]: [u8; 2]) -> Result<(), Finding> {
@@ -155,7 +155,8 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
                 self.pass(Span::secs(3))?;
                 (0..OPERATOR).for_each(|it| self.renew(it));
             }
-            144..192 => self.pass(Span::millis(choice.into()))?,
+            186..192 => self.repeat_requests(choice),
+            144..186 => self.pass(Span::millis(choice.into()))?,
             192..196 => self.pass(Span::millis(choice.into()).times(16))?,
             196..204 => self.renew(user),
             204..210 => self.plan_change(node)?,
@@ -164,6 +165,14 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
         }
         self.operate(at)?;
         self.pass(Span::micros(choice.into()).times(16))
+    }
+
+    /// Copies of earlier requests arrive, in their order.
+    fn repeat_requests(&mut self, choice: u8) {
+        let Sandbox { requests, flights, now, .. } = &mut self.group;
+        let first = requests.len().saturating_sub(usize::from(choice) << 1);
+        flights
+            .extend((0..64).map(|nth| (now.mono, nth)).zip(requests.iter().skip(first).cloned()));
     }
 
     fn fault(&mut self, action: u8, choice: u8, at: usize) -> Result<(), Finding> {
@@ -184,7 +193,7 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
                 // A host on two sides is a bridge.
                 let sides = u64::from(choice % 3).saturating_add(2);
                 hosts.iter_mut().for_each(|it| {
-                    it.sides = rng.below(sides).saturating_add(1).try_into().unwrap_or(1)
+                    it.sides = rng.below(sides).saturating_add(1).try_into().unwrap_or(1);
                 });
                 "partitions"
             }
@@ -198,12 +207,12 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
                 host.slowness = 1_000 << (choice >> 5);
                 "changes of a disk's speed"
             }
-            242..248 => {
-                host.fuse = Some(if action < 245 {
-                    Fuse::After(choice)
-                } else {
-                    Fuse::Erasing(choice >> 6)
-                });
+            242..247 => {
+                host.fuse = Some(Fuse::After(choice));
+                return Ok(());
+            }
+            247 => {
+                hosts.iter_mut().for_each(|it| it.fuse = Some(Fuse::Erasing(choice >> 6)));
                 return Ok(());
             }
             248..251 => {
@@ -350,22 +359,19 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
                 self.inspect(at)?;
             }
             for user in 0..CLIENTS {
-                let Some((outcome, by)) = self
-                    .group
-                    .users
-                    .get_mut(user)
-                    .and_then(|it| Some((it.outcome.take()?, it.heard)))
+                let Some(outcome) = self.group.users.get_mut(user).and_then(|it| it.outcome.take())
                 else {
                     continue;
                 };
                 match outcome {
                     Outcome::Changed if user == OPERATOR => self.end_change()?,
                     Outcome::Done(_) | Outcome::ResponseTooLong => {
-                        self.answered = self.answered.saturating_add(1)
+                        self.answered = self.answered.saturating_add(1);
                     }
                     _ => {}
                 }
-                self.note(self.node_at(by), &Note::Ended(user, outcome))?;
+                let by = self.group.heard.get(&user).map_or(NodeId::ZERO, |at| self.node_at(*at));
+                self.note(by, &Note::Ended(user, outcome))?;
             }
         }
         Ok(())

@@ -75,9 +75,9 @@ impl Watch {
     ///
     /// # Errors
     /// The guarantee that it violates.
-    pub fn note<S: State>(&mut self, node: NodeId, note: &Note<S>) -> Result<(), Finding> {
+    pub fn note<S: State>(&mut self, node: NodeId, seen: &Note<S>) -> Result<(), Finding> {
         let fail = |name, what: &str| Err((name, format!("node {node} {what}")));
-        match note {
+        match seen {
             Note::Lies | Note::Erased => _ = self.faulty.insert(node),
             Note::Dismissed => _ = self.dismissed.insert(node),
             Note::Stuck(what) => return Err(("M9", format!("after the faults, {what}"))),

@@ -125,7 +125,7 @@ impl Forger {
                 let mut entries = decode_entries(bytes).ok()?;
                 entries.iter_mut().for_each(|it| match &mut it.body {
                     Body::Request(Request::Command { command: Command::Whole(it), .. }) => {
-                        garble(it, rng)
+                        garble(it, rng);
                     }
                     other => *other = Body::Barrier,
                 });
