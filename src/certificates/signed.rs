@@ -65,6 +65,7 @@ pub struct SignedStable<P> {
 impl<P> SignedStable<P> {
     /// Whether an outsider may believe the state with this digest: more of the members that it trusts have signed than may lie. The
     /// caller checks their signatures.
+    #[must_use]
     pub fn vouches_for(&self, state: Digest, trusted_signers: usize, liars: usize) -> bool {
         trusted_signers > liars && state == self.stable.checkpoint.state
     }

@@ -147,7 +147,7 @@ impl<S: State> Raft<S> {
     pub(super) fn hear_answer(&mut self, run: Run, answer: &Answer, cx: &mut Context<'_>) {
         let Answer { to, by, refusal, has_applied, standing } = answer;
         if refusal.is_none() && self.gate.doubts(&self.book, by.node, *has_applied) {
-            return;
+            return self.gate.count_acceptance(by.node.node);
         }
         let node = by.node.node;
         let Some(link) = self.links.to.get_mut(&node).filter(|it| it.answered <= to.serial) else {
@@ -171,10 +171,8 @@ impl<S: State> Raft<S> {
             Err(Misfit::Foreign(refusal)) => self.hear_refusal(run, by, refusal, cx),
             Err(Misfit::TwoNodes | Misfit::Older) => {}
         }
-        if let Some((progress, known)) = standing
-            && !self.gate.follow_founders(&self.book, (by, progress), known)
-        {
-            self.gate.follow_majority(&self.book, (by, progress), known);
+        if let Some((progress, known)) = standing {
+            self.gate.follow_founders(&self.book, (by, progress), known);
         }
         self.obey_gate(cx);
     }
@@ -225,7 +223,9 @@ impl<S: State> Raft<S> {
         let by_all = || self.gate.was_answered_by_all(&self.book);
         let may_listen = quarantine.is_over(cx.now.mono, cx.own.config.timeout, by_all);
         self.phase = Phase::Introducing(quarantine);
-        match self.gate.founding(cx.now.mono, &self.book) {
+        let verdict = self.gate.founding(cx.now.mono, &self.book);
+        self.store_gate(cx);
+        match verdict {
             Verdict::TakesPart if may_listen => self.phase = Phase::Running,
             Verdict::TakesPart | Verdict::Asks { .. } => {}
             Verdict::Refused(Objection::KnownAs(known)) => {

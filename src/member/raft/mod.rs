@@ -28,7 +28,7 @@ use messages::{Content, Message};
 
 /// The [`Mode`] of a group that tolerates crashes. It needs a majority of its members, and believes all of them.
 ///
-/// - **Founding.** A founder with empty files waits until all other founders have accepted it, or a member of the running group has.
+/// - **Founding.** A founder with empty files waits until all other founders have accepted it, or the running group has listed it.
 ///   So start all founders: a silent one may be the only one that remembers the group.
 /// - **Joining.** Any other node asks the [contacts](super::Config::with_contacts), gets a slot and the state, and then votes. It waits
 ///   while no slot is free. The hosts of all members must be able to reach it.

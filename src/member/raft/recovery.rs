@@ -119,8 +119,7 @@ impl<S: State> Raft<S> {
             run: gate::Run { starts, number },
             last: gate::stored(replica.raft().term(), last),
         };
-        let mut gate = Gate::open(kept, book.since, me);
-        gate.await_all_founders();
+        let mut gate = Gate::open_strict(kept, book.since, me);
         gate.note_last(last);
         gate
     }

@@ -40,7 +40,7 @@ impl<S: State> Raft<S> {
         );
     }
 
-    /// The leader enters each founder with the incarnation that its gate has let in.
+    /// The leader enters each founder with the incarnation that its gate remembers, so that members which join later know it too.
     pub(super) fn enter_founders(&mut self, cx: &mut Context<'_>) {
         let is_missing = |slot| self.replica.roster().member(slot).is_none();
         if !self.may_change_roster()
@@ -48,11 +48,8 @@ impl<S: State> Raft<S> {
         {
             return;
         }
-        let met = self
-            .links
-            .met()
-            .filter(|it| it.1.receives)
-            .filter_map(|(id, _)| Some((self.slot_of(id)?, id)));
+        let met =
+            self.gate.known_members(&self.book).filter_map(|id| Some((self.slot_of(id)?, id)));
         let next =
             [(self.book.slot, self.book.me)].into_iter().chain(met).find(|it| is_missing(it.0));
         if let Some((slot, id)) = next {

@@ -2,7 +2,6 @@
 
 use super::{Book, Description, Gate, Objection, Refusal};
 use crate::id::NodeId;
-use crate::membership::roster::MemberId;
 use crate::time::{Instant, Span};
 
 /// Why a node does not accept a peer that has accepted it.
@@ -64,14 +63,6 @@ impl Gate {
         }
     }
 
-    /// Another incarnation of a founder than the one that this node has met counts only once a majority has taken it: it is in the book,
-    /// or has applied an entry. The answers of servers do not tell the latter.
-    pub(crate) fn doubts<A>(&self, book: &Book<A>, peer: MemberId, has_applied: bool) -> bool {
-        let is_other =
-            self.kept.peers.get(&peer.node).is_some_and(|it| it.incarnation != peer.incarnation);
-        is_other && !self.asks() && !has_applied && !book.knows(peer)
-    }
-
     /// Takes the acceptance of the introduction to a node. The answer to an old hello has no description.
     pub fn accepted<A>(
         &mut self,
@@ -82,7 +73,8 @@ impl Gate {
         if let Some(by) = by {
             self.compare(book, Some(by), true).map_err(Misfit::Foreign)?;
             let known = self.kept.peers.get(&to);
-            if self.asks() && known.is_some_and(|it| it.incarnation != by.node.incarnation) {
+            let is_other = known.is_some_and(|it| it.incarnation != by.node.incarnation);
+            if is_other && self.asks() && !self.is_strict {
                 self.refuse_to_found(Objection::TwoNodes);
                 return Err(Misfit::TwoNodes);
             }
@@ -92,9 +84,7 @@ impl Gate {
             self.learn(by);
         }
         self.ends.remove(&to);
-        if let Some(asks) = self.asks.as_mut().filter(|asks| !asks.accepted.contains(&to)) {
-            let _ = asks.accepted.push(to);
-        }
+        self.count_acceptance(to);
         Ok(())
     }
 

@@ -41,7 +41,8 @@ pub enum Objection {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Poll {
     began: Option<Instant>,
-    needs_all: bool,
+    /// Whether the roster of a member has this incarnation.
+    pub(super) is_in_roster: bool,
     pub(super) accepted: List<NodeId, PEERS>,
     refused: Option<Objection>,
 }
@@ -53,30 +54,27 @@ impl Gate {
         if let Some(why) = asks.refused {
             return Verdict::Refused(why);
         }
-        if self.me.is_founded {
+        if self.me.is_founded && !self.is_strict {
             // A member of an existing group has accepted this node.
             self.asks = None;
             return Verdict::TakesPart;
         }
         let waited = now.since(*asks.began.get_or_insert(now));
         let others = book.others().count();
-        let is_majority = !asks.needs_all && asks.accepted.len() >= others.div_ceil(2);
+        let is_majority = asks.accepted.len() >= others.div_ceil(2);
         let may = match others {
             0 => waited >= ALONE,
+            _ if self.is_strict => asks.excludes_other_disks(others, self.me.is_founded),
             _ => asks.accepted.len() >= others || (is_majority && waited >= PATIENCE),
         };
         if !may {
             return Verdict::Asks { waited };
         }
         self.asks = None;
-        Verdict::TakesPart
-    }
-
-    /// Lets no majority do. An erased founder and one that has missed the first entries are a majority that knows of no group.
-    pub(crate) const fn await_all_founders(&mut self) {
-        if let Some(asks) = &mut self.asks {
-            asks.needs_all = true;
+        if self.is_strict {
+            self.remember_taking_part();
         }
+        Verdict::TakesPart
     }
 
     /// Whether this node still asks whether the group exists.
@@ -94,8 +92,16 @@ impl Gate {
         self.asks.as_ref()?.refused
     }
 
+    /// Counts a node's acceptance of this founder.
+    pub(crate) fn count_acceptance(&mut self, by: NodeId) {
+        if let Some(asks) = self.asks.as_mut().filter(|asks| !asks.accepted.contains(&by)) {
+            let _ = asks.accepted.push(by);
+        }
+    }
+
     pub(super) fn refuse_to_found(&mut self, why: Objection) {
-        if let Some(asks) = &mut self.asks {
+        let is_settled = self.is_strict && why == Objection::TwoNodes;
+        if let Some(asks) = self.asks.as_mut().filter(|_| !is_settled) {
             asks.refused.get_or_insert(why);
         }
     }

@@ -29,10 +29,13 @@ impl Gate {
             }
             self.compare(book, peer, incarnation == Some(self.me.node.incarnation))?;
         }
+        // Only the roster of its own group has the incarnation of a founder that has not learnt the identity yet.
+        let is_in_roster = self.is_strict && incarnation == Some(self.me.node.incarnation);
+        let is_of_group = |peer| self.is_of_group(peer) || (is_in_roster && !self.me.is_founded);
         let identified = book.identify(from, since, (to, incarnation));
         let newer = match &identified {
             Err(Refusal::NotAMember | Refusal::OtherLife { .. }) => {
-                peer.and_then(|peer| book.newer_member(peer.slot, since, self.is_of_group(peer)))
+                peer.and_then(|peer| book.newer_member(peer.slot, since, is_of_group(peer)))
             }
             _ => None,
         };
@@ -40,6 +43,9 @@ impl Gate {
         self.check_run(book, slot, newer.is_some(), from, peer)?;
         if let Some(peer) = peer {
             self.learn(peer);
+        }
+        if let Some(asks) = &mut self.asks {
+            asks.is_in_roster |= is_in_roster;
         }
         Ok((slot, newer.is_some()))
     }
@@ -128,7 +134,7 @@ impl Gate {
             (false, true) => {
                 // The group exists. From now on members of another one are refused.
                 self.me.is_founded = theirs.is_some();
-                self.kept.peers.retain(|node, _| *node == peer.node.node);
+                self.kept.peers.retain(|node, _| self.is_strict || *node == peer.node.node);
                 theirs.or(mine)
             }
             (true, false) => mine, // The peer has only a proposal.

@@ -14,7 +14,7 @@
 //!
 //! **Founding.** A founder whose log is empty has promised nothing yet. It first asks the other founders, and
 //! takes no part in elections until all of them have accepted it, or a majority has and the others were silent
-//! for `PATIENCE`. If a member of an existing group refuses it, the node ends and founds nothing.
+//! for `PATIENCE`. If a member of an existing group refuses it, the node ends and founds nothing. The core's member asks for more (`strict.rs`).
 //!
 //! **Runs.** A node remembers the greatest run of each peer, and the last entry that the peer is known to
 //! have stored. It refuses a peer that comes back with less. That peer ends as soon as one member with the
@@ -38,6 +38,7 @@ mod first_terms;
 mod founding;
 mod introductions;
 mod overtaken;
+mod strict;
 
 pub use answers::{Misfit, Quarantine};
 pub use book::{Book, Entry, Page, belonging, changes_members};
@@ -121,6 +122,8 @@ pub struct Gate {
     ends: Map<NodeId, bool, PEERS>,
     /// If not, nothing is kept, and no introduction is compared.
     is_used: bool,
+    /// Whether the founding is [`strict`].
+    is_strict: bool,
     /// Whether the node still asks whether the group exists.
     asks: Option<Poll>,
     beginning: overtaken::Beginning,
@@ -160,6 +163,7 @@ impl Gate {
             asks_others: false,
             ends: Map::new(),
             is_used: false,
+            is_strict: false,
             asks: None,
             beginning: overtaken::Beginning::default(),
             answered: List::new(),

@@ -9,7 +9,8 @@
 //! 2. The node knows this founder or one that this founder has met, or their logs share a term. Otherwise it may be of a foreign
 //!    group. Then it must know no other incarnation of this founder, and this founder must be unable to replace a committed
 //!    entry there: its log is empty, or ends before the term of the node's first entry or of one that the node has applied.
-//! 3. No founder that this one has met has another incarnation now. Such a founder has forgotten its votes.
+//! 3. No founder that this one has met has another incarnation now. Such a founder has forgotten its votes. In a strict founding
+//!    only one of its disks has voted, so it is enough that the node knows this founder.
 //! 4. One leader has written each term that both logs have, as far as their [`FirstTerms`] tell. The driver compares the entries with
 //!    those of each later leader (`first_entries.rs`).
 //! 5. This founder has kept the identity that it took last for long enough to elect a leader. Otherwise it would go back and forth
@@ -117,28 +118,6 @@ impl Gate {
         others.map(|(_, it)| it)
     }
 
-    /// Rule 3 does not hold against a node that knows this founder and has applied an entry. Otherwise this founder's
-    /// [doubts](Self::doubts) would keep it out of a group whose majority has taken another founder's second disk.
-    /// Nor does it hold if this founder has no entry, and each disk in dispute is in no group: then no two logs meet.
-    pub(crate) fn follow_majority<A>(
-        &mut self,
-        book: &Book<A>,
-        by: (&Description, &Progress),
-        known: &[MemberId],
-    ) {
-        let is_harmless = |id: &MemberId| {
-            self.kept.peers.get(&id.node).is_none_or(|it| it.incarnation == id.incarnation)
-                || self.founders_said.get(&id.node).is_some_and(|it| !it.is_founded)
-        };
-        let risks_nothing = self.is_blank() && known.iter().all(is_harmless);
-        if (by.1.has_applied || risks_nothing) && known.contains(&self.me.node) {
-            let met = core::mem::take(&mut self.kept.peers);
-            if !self.follow_founders(book, by, known) {
-                self.kept.peers = met;
-            }
-        }
-    }
-
     /// Takes the identity of a node that knows these members, if the rules of this module hold. Returns whether it has.
     pub fn follow_founders<A>(
         &mut self,
@@ -170,7 +149,7 @@ impl Gate {
             && self.has_other_identity(by)
             && is_ahead
             && is_related
-            && met().all(is_the_same)
+            && (met().all(is_the_same) || (self.is_strict && known.contains(&me)))
             && terms.agreement(&progress.first_terms).all(|it| it)
             && self.beginning.now >= keeps_until.after(election_timeout.times(longer))
         {

@@ -3,6 +3,7 @@
 mod changes;
 mod clients;
 mod files;
+mod founding;
 mod fuzz;
 mod hybrid;
 mod leases;

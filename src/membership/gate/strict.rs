@@ -1,0 +1,45 @@
+//! The strict founding, in which at most one disk of each founder ever takes part. It needs all founders. Servers found by a majority.
+//!
+//! A founder durably remembers the first disk of each other founder that it meets, and accepts no other until that one has taken part.
+
+use super::{Book, Description, Gate, Kept, Poll, Remembered};
+use crate::id::Index;
+use crate::membership::roster::MemberId;
+
+impl Poll {
+    /// Whether no other disk of this founder can take part, while a minority of the disks is lost.
+    ///
+    /// Once a leader was elected, one acceptance may lack. Among five founders or more, two such sets still share an intact founder.
+    /// Among fewer, every other founder had met a disk of this one before that election.
+    pub(super) fn excludes_other_disks(&self, others: usize, has_had_leader: bool) -> bool {
+        let needed = others.saturating_sub(has_had_leader.into()).max(1);
+        self.is_in_roster || self.accepted.len() >= needed
+    }
+}
+
+impl Gate {
+    /// Like [`open`](Self::open), for the strict founding.
+    pub(crate) fn open_strict(kept: Kept, since: Index, me: Description) -> Self {
+        let peers = kept.peers.clone();
+        let takes_part = me.is_founded || since > Index::ZERO || peers.get(&me.node.node).is_some();
+        let asks = (!takes_part).then(Poll::default);
+        let mut gate = Self { is_strict: true, asks, ..Self::open(kept, since, me) };
+        gate.kept.peers = peers;
+        gate
+    }
+
+    /// A founder lists itself among its peers once it takes part, so that it need not ask again after a restart.
+    pub(super) fn remember_taking_part(&mut self) {
+        let Description { node: MemberId { node, incarnation }, run, last, .. } = self.me;
+        let _ = self.kept.peers.insert(node, Remembered { incarnation, run, last });
+        self.keep();
+    }
+
+    /// Whether this node has met another disk of a peer, and nothing shows that the present one takes part.
+    pub(crate) fn doubts<A>(&self, book: &Book<A>, peer: MemberId, has_applied: bool) -> bool {
+        let met = self.kept.peers.get(&peer.node);
+        met.is_some_and(|it| it.incarnation != peer.incarnation)
+            && !has_applied
+            && !book.knows(peer)
+    }
+}
