@@ -7,8 +7,8 @@ use std::time::Duration;
 /// The most commands under way that need a quorum.
 pub const COMMANDS: usize = 256;
 
-/// After so many commands in a row that kept their sessions, one more may be under way.
-const CALM: usize = 64;
+/// After so many commands in a row that kept their sessions, one more may be under way. A faster rise keeps evicting sessions under overload.
+const CALM: usize = 1_024;
 
 /// How many commands may be under way. That falls while the group evicts sessions that are in use, and rises again afterwards.
 #[derive(Default, Debug)]
