@@ -43,3 +43,13 @@ impl Gate {
             && !book.knows(peer)
     }
 }
+
+#[test]
+fn a_founder_among_five_needs_all_acceptances_or_three_after_an_election() {
+    let mut poll = Poll::default();
+    let verdicts = [1, 2, 3, 4].map(|node| {
+        assert!(poll.accepted.push(crate::id::NodeId::new(node)).is_ok());
+        [false, true].map(|has_had_leader| poll.excludes_other_disks(4, has_had_leader))
+    });
+    assert_eq!(verdicts, [[false, false], [false, false], [false, true], [true, true]]);
+}
