@@ -1,6 +1,6 @@
 //! Four members of PBFT replace a silent primary: `cargo run --example view_change`.
 //!
-//! Nobody lies here, and no message is lost. A real host signs, verifies and stores as the module `pbft` says.
+//! No member lies here, and no message is lost. A real host signs, verifies and stores as the module `pbft` says.
 
 use quorate::pbft::*;
 use quorate::{Machine, hlc::Stamp, id::*, time::*};

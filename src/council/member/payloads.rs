@@ -202,7 +202,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     }
 }
 
-/// Whether a payload must be kept. The machine votes only for payloads that are here, whoever proposes them
+/// Whether a payload must be kept. The machine votes only for payloads that are here, whichever primary proposes them
 /// again. And a member may claim one that was voted for in an earlier view, when no other member has it any
 /// more.
 pub(super) fn is_needed<S: StateMachine>(council: &Council<S>, it: Digest) -> bool {

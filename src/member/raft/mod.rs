@@ -29,7 +29,7 @@ use messages::{Content, Message};
 /// The [`Mode`] of a group that tolerates crashes. It needs a majority of its members, and believes all of them.
 ///
 /// - **Founding.** A founder with empty files waits until all other founders have accepted it, or the running group has listed it.
-///   So start all founders: a silent one may be the only one that remembers the group.
+///   Once the group has had a leader, all but one are enough. So start all founders: a silent one may be the only one that remembers the group.
 /// - **Joining.** Any other node asks the [contacts](super::Config::with_contacts), gets a slot and the state, and then votes. It waits
 ///   while no slot is free. The hosts of all members must be able to reach it.
 /// - **Leaving.** Give [`Input::Remove`](super::Input::Remove) to any member. It repeats the request until it restarts.

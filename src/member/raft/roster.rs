@@ -26,7 +26,7 @@ impl<S: State> Raft<S> {
         raft.leads() && applied.term == raft.term() && applied >= self.last_change
     }
 
-    /// Whoever wants a change asks again if it is refused.
+    /// If the replica refuses the change, the node that wants it asks again.
     fn change_roster(&mut self, input: Input<'_, Command>, cx: &mut Context<'_>) {
         if self.may_change_roster() && self.feed(input, cx).is_ok() {
             self.last_change = self.replica.raft().log().last();
