@@ -146,9 +146,6 @@ impl<S: State> Raft<S> {
 
     pub(super) fn hear_answer(&mut self, run: Run, answer: &Answer, cx: &mut Context<'_>) {
         let Answer { to, by, refusal, has_applied, standing } = answer;
-        if refusal.is_none() && self.gate.doubts(&self.book, by.node, *has_applied) {
-            return self.gate.count_acceptance(by.node.node);
-        }
         let node = by.node.node;
         let Some(link) = self.links.to.get_mut(&node).filter(|it| it.answered <= to.serial) else {
             return;
@@ -158,7 +155,7 @@ impl<S: State> Raft<S> {
         self.note_stored(cx);
         self.gate.note_answer(&self.book, node, Some(by));
         match refusal.map_or_else(
-            || self.gate.accepted(&self.book, node, Some(by)),
+            || self.gate.accepted(&self.book, node, Some(by), *has_applied),
             |it| Err(Misfit::Foreign(it)),
         ) {
             Ok(()) => {

@@ -9,7 +9,7 @@ use crate::time::{Instant, Span};
 pub enum Misfit {
     /// It is of another group. That counts as if the peer had [refused](Gate::refused) this node.
     Foreign(Refusal),
-    /// This founder has met another incarnation of the peer.
+    /// This founder has met another incarnation of the peer, and nothing shows that the present one takes part.
     TwoNodes,
     /// The peer has less than it had.
     Older,
@@ -64,17 +64,20 @@ impl Gate {
     }
 
     /// Takes the acceptance of the introduction to a node. The answer to an old hello has no description.
+    /// `has_applied` says whether the peer is known to have applied an entry.
     pub fn accepted<A>(
         &mut self,
         book: &Book<A>,
         to: NodeId,
         by: Option<&Description>,
+        has_applied: bool,
     ) -> Result<(), Misfit> {
         if let Some(by) = by {
             self.compare(book, Some(by), true).map_err(Misfit::Foreign)?;
             let known = self.kept.peers.get(&to);
             let is_other = known.is_some_and(|it| it.incarnation != by.node.incarnation);
-            if is_other && self.asks() && !self.is_strict {
+            if is_other && !has_applied && !book.knows(by.node) {
+                self.count_acceptance(to);
                 self.refuse_to_found(Objection::TwoNodes);
                 return Err(Misfit::TwoNodes);
             }

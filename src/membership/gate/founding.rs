@@ -45,6 +45,14 @@ pub(super) struct Poll {
     pub(super) is_in_roster: bool,
     pub(super) accepted: List<NodeId, PEERS>,
     refused: Option<Objection>,
+    /// Whether two incarnations of one founder end this node. If it has met one in an earlier run, it would end at each start.
+    minds_two_nodes: bool,
+}
+
+impl Poll {
+    pub(super) fn new(minds_two_nodes: bool) -> Self {
+        Self { minds_two_nodes, ..Self::default() }
+    }
 }
 
 impl Gate {
@@ -93,15 +101,16 @@ impl Gate {
     }
 
     /// Counts a node's acceptance of this founder.
-    pub(crate) fn count_acceptance(&mut self, by: NodeId) {
+    pub(super) fn count_acceptance(&mut self, by: NodeId) {
         if let Some(asks) = self.asks.as_mut().filter(|asks| !asks.accepted.contains(&by)) {
             let _ = asks.accepted.push(by);
         }
     }
 
     pub(super) fn refuse_to_found(&mut self, why: Objection) {
-        let is_settled = self.is_strict && why == Objection::TwoNodes;
-        if let Some(asks) = self.asks.as_mut().filter(|_| !is_settled) {
+        if let Some(asks) =
+            self.asks.as_mut().filter(|it| it.minds_two_nodes || why != Objection::TwoNodes)
+        {
             asks.refused.get_or_insert(why);
         }
     }

@@ -134,7 +134,6 @@ impl Gate {
             (false, true) => {
                 // The group exists. From now on members of another one are refused.
                 self.me.is_founded = theirs.is_some();
-                self.kept.peers.retain(|node, _| self.is_strict || *node == peer.node.node);
                 theirs.or(mine)
             }
             (true, false) => mine, // The peer has only a proposal.

@@ -14,7 +14,9 @@
 //!
 //! **Founding.** A founder whose log is empty has promised nothing yet. It first asks the other founders, and
 //! takes no part in elections until all of them have accepted it, or a majority has and the others were silent
-//! for `PATIENCE`. If a member of an existing group refuses it, the node ends and founds nothing. The core's member asks for more (`strict.rs`).
+//! for `PATIENCE`. If a member of an existing group refuses it, the node ends and founds nothing. A strict founding asks for more (`strict.rs`).
+//! A founder durably remembers the first disk of each other founder that it meets. It accepts another disk only once that has applied an entry,
+//! because the first one may have voted and acknowledged entries.
 //!
 //! **Runs.** A node remembers the greatest run of each peer, and the last entry that the peer is known to
 //! have stored. It refuses a peer that comes back with less. That peer ends as soon as one member with the
@@ -179,17 +181,17 @@ impl Gate {
     /// The gate of a node that starts. `me` says whether its log holds anything, and contains a random
     /// number as the identity, which counts if the node must make one.
     pub fn open(kept: Kept, since: Index, mut me: Description) -> Self {
-        // A founder whose group did not exist yet begins anew.
+        // A founder whose group did not exist yet begins anew, but for the disks that it has met.
         let number = me.identity;
         me.is_founded |= since > Index::ZERO || kept.identity.is_some();
-        let kept = if me.is_founded { kept } else { Kept::default() };
+        let kept = if me.is_founded { kept } else { Kept { peers: kept.peers, ..Kept::default() } };
         if me.is_founded {
             me.identity = kept.identity;
             if !kept.founders.is_empty() {
                 me.founders.clone_from(&kept.founders);
             }
         }
-        let asks = (!me.is_founded).then(Poll::default);
+        let asks = (!me.is_founded).then(|| Poll::new(kept.peers.is_empty()));
         let mut gate = Self { is_used: true, kept, asks, ..Self::unused(me.node, me.slot) };
         gate.reached = since;
         (gate.me, gate.number) = (me, number);

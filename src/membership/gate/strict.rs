@@ -1,8 +1,8 @@
-//! The strict founding, in which at most one disk of each founder ever takes part. It needs all founders. Servers found by a majority.
+//! The strict founding, in which at most one disk of each founder ever takes part. It needs all founders.
 //!
-//! A founder durably remembers the first disk of each other founder that it meets, and accepts no other until that one has taken part.
+//! The core's member always founds in this way, and a server if its file says so.
 
-use super::{Book, Description, Gate, Kept, Poll, Remembered};
+use super::{Description, Gate, Kept, Poll, Remembered};
 use crate::id::Index;
 use crate::membership::roster::MemberId;
 
@@ -19,13 +19,14 @@ impl Poll {
 
 impl Gate {
     /// Like [`open`](Self::open), for the strict founding.
-    pub(crate) fn open_strict(kept: Kept, since: Index, me: Description) -> Self {
-        let peers = kept.peers.clone();
-        let takes_part = me.is_founded || since > Index::ZERO || peers.get(&me.node.node).is_some();
-        let asks = (!takes_part).then(Poll::default);
-        let mut gate = Self { is_strict: true, asks, ..Self::open(kept, since, me) };
-        gate.kept.peers = peers;
-        gate
+    pub fn open_strict(kept: Kept, since: Index, me: Description) -> Self {
+        let takes_part =
+            me.is_founded || since > Index::ZERO || kept.peers.get(&me.node.node).is_some();
+        Self {
+            is_strict: true,
+            asks: (!takes_part).then(Poll::default),
+            ..Self::open(kept, since, me)
+        }
     }
 
     /// A founder lists itself among its peers once it takes part, so that it need not ask again after a restart.
@@ -33,14 +34,6 @@ impl Gate {
         let Description { node: MemberId { node, incarnation }, run, last, .. } = self.me;
         let _ = self.kept.peers.insert(node, Remembered { incarnation, run, last });
         self.keep();
-    }
-
-    /// Whether this node has met another disk of a peer, and nothing shows that the present one takes part.
-    pub(crate) fn doubts<A>(&self, book: &Book<A>, peer: MemberId, has_applied: bool) -> bool {
-        let met = self.kept.peers.get(&peer.node);
-        met.is_some_and(|it| it.incarnation != peer.incarnation)
-            && !has_applied
-            && !book.knows(peer)
     }
 }
 

@@ -50,6 +50,8 @@ pub(super) struct NodeTable {
     pub(super) advertise: Option<Spanned<String>>,
     pub(super) zone: Option<Spanned<String>>,
     pub(super) data: Spanned<PathBuf>,
+    #[serde(default)]
+    pub(super) needs_all_founders: bool,
 }
 
 #[derive(Clone, Debug, Deserialize)]

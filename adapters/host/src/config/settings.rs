@@ -51,6 +51,9 @@ pub struct Settings {
     /// waits until every other member has accepted it, or refuses to start if members may lie. No file says this: set it for
     /// one start.
     pub accept_copy: bool,
+    /// Whether a founder of a Raft group waits for all other founders, not only for a majority: `needs_all_founders`. Then a founder that
+    /// starts late and one that has lost its disk cannot found a second group. Set it on all founders.
+    pub needs_all_founders: bool,
 }
 
 /// Reads all of a node's configuration file.
@@ -79,6 +82,7 @@ impl Settings {
             max_command_bytes: config::command_bytes_in(text).map_err(located)?,
             unused: config::unused_in(text, folder).map_err(located)?,
             read_lease_drift_ppm: config::read_lease_in(text).map_err(located)?,
+            needs_all_founders: Source::new(file, text, folder).needs_all_founders(),
             ..Self::default()
         };
         if let Some(millis) = config::divergence_in(text).map_err(located)? {

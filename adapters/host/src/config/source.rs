@@ -49,7 +49,11 @@ impl Source {
         parse_file(&self.text).ok()
     }
 
-    /// These settings, and the file's `[tls]`, `max_command_bytes`, `max_divergence_duration_ms` and `read_lease_drift_ppm`
+    pub(crate) fn needs_all_founders(&self) -> bool {
+        self.tables().is_some_and(|it| it.node.get_ref().needs_all_founders)
+    }
+
+    /// These settings, and the file's `[tls]`, `needs_all_founders`, `max_command_bytes`, `max_divergence_duration_ms` and `read_lease_drift_ppm`
     /// where they have the default.
     pub(crate) fn complete(&self, mut settings: Settings) -> Result<Settings, Error> {
         let Self { name, text, folder } = self;
@@ -57,6 +61,7 @@ impl Source {
             return Ok(settings);
         }
         let located = |wrong: Wrong| wrong.located(name, text);
+        settings.needs_all_founders |= self.needs_all_founders();
         if settings.identity.is_none() {
             settings.identity = identity_in(text, folder).map_err(located)?;
         }

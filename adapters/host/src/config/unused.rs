@@ -122,6 +122,10 @@ pub(crate) fn among_liars(file: &File, data: &Path) -> Vec<String> {
             "a group that tolerates lying members has fixed limits; delete the line, or found a group with \
              `tolerates = \"crash\"`",
         ),
+        line(
+            [("needs_all_founders", file.node.get_ref().needs_all_founders)],
+            "a group that tolerates lying members knows its founders by their keys; remove it",
+        ),
         is_plain(data).then(|| {
             "the data folder also has the data of a group that tolerates only crashes, which this node does not use; to go on \
              with them, write `tolerates = \"crash\"`"

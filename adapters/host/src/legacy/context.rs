@@ -210,6 +210,7 @@ impl ServerContext {
             (config, limits, &book),
             (since, boot),
             (term, last),
+            crate::config::Source::of(config).is_some_and(|it| it.needs_all_founders()),
         );
         let group = GroupId::new(config.group.id);
         Self { group, book: SharedBook::new(book, record, Some(host)), door: Arc::default() }
@@ -322,7 +323,7 @@ impl Surroundings for DataFolder {
     }
 
     fn write(&self, bytes: &[u8]) {
-        RealDisk::open(&self.0).iter().for_each(|disk| group_file::write(disk, bytes));
+        RealDisk::open(&self.0).iter().for_each(|disk| drop(group_file::write(disk, bytes)));
     }
 
     fn log(&self, line: &str) {

@@ -71,8 +71,8 @@ pub(crate) fn is_outdated(data: &Path) -> bool {
 /// The identity in that file, if this node is the only founder of the group and has met no other member.
 pub(crate) fn identity_if_alone(data: &Path, me: NodeId) -> Option<u64> {
     let kept = read_in(data).and_then(decode)?;
-    let is_alone =
-        kept.peers.is_empty() && crate::wire::state_limits::nodes(&kept.founders).eq([me]);
+    let is_alone = kept.peers.keys().all(|it| *it == me)
+        && crate::wire::state_limits::nodes(&kept.founders).eq([me]);
     kept.identity.filter(|_| is_alone)
 }
 
@@ -98,6 +98,6 @@ pub(crate) fn read_in(data: &Path) -> Option<Vec<u8>> {
 
 /// Replaces the content durably, so that a loss of power takes neither the identity nor a refusal. If that fails, the former content
 /// stays.
-pub(crate) fn write(disk: &impl Disk, bytes: &[u8]) {
-    let _ = replace_file(disk, (FILE, TEMPORARY), bytes);
+pub(crate) fn write(disk: &impl Disk, bytes: &[u8]) -> Result<(), disk::Error> {
+    replace_file(disk, (FILE, TEMPORARY), bytes)
 }

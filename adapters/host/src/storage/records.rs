@@ -69,7 +69,10 @@ impl<P: Platform> Records<P> {
         let failed = |what: &str, error: &dyn Display| DiskFailed(format!("{what}: {error}"));
         let remove = |name| disk.remove(name).and_then(|()| disk.sync_folder());
         match record {
-            Record::Group(bytes) | Record::Progress(bytes) => group_file::write(disk, &bytes),
+            Record::Group(bytes) => group_file::write(disk, &bytes)
+                .map_err(|error| failed("the record of the group", &error))?,
+            // Nothing relies on it, and the next one replaces it.
+            Record::Progress(bytes) => drop(group_file::write(disk, &bytes)),
             Record::CopyAccepted => platform.accept_copy(folder),
             Record::Joined => remove(NEW).map_err(|error| DiskFailed(error.to_string()))?,
             // After a failure the member gets another message when one of the two starts again.

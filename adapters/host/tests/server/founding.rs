@@ -8,8 +8,10 @@ use quorate::lease::Table;
 use quorate::raft::Raft;
 use quorate::rng::Rng;
 use quorate_host::config::settings::Settings;
+use quorate_host::disk::Disk as _;
 use quorate_host::server::Builder;
 use quorate_host::service::lease;
+use quorate_host::storage::platform::Platform as _;
 use std::collections::BTreeMap;
 
 const KIND: Of = Of::Raft(3);
@@ -127,9 +129,9 @@ fn a_first_leader_and_its_only_follower_take_part_after_three_others_have_founde
     }
 }
 
-/// A founder that lost its disk may have voted twice in one term, so two logs may have different entries of that term.
+/// A founder that lost its disk could vote twice in one term.
 #[test]
-fn a_first_leader_stays_out_of_a_group_that_a_founder_has_founded_after_it_lost_its_disk() {
+fn a_founder_that_restarts_founds_nothing_with_one_that_has_lost_its_disk() {
     let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
     let first = cut_off_first_leader(&mut world, &[1, 2, 3]);
     let (lost, restarted) = (first % 3 + 1, (first + 1) % 3 + 1);
@@ -137,10 +139,70 @@ fn a_first_leader_stays_out_of_a_group_that_a_founder_has_founded_after_it_lost_
     world.start(KIND, restarted, computer);
     world.start(KIND, lost, Computer::new(9));
     world.pass(5_000);
-    world.cuts.clear();
-    world.pass(3_000);
-    assert!(world[restarted].server.raft().unwrap().commit().number() > 0);
-    assert_eq!(world[first].server.raft().unwrap().commit().number(), 0);
+    assert_eq!(world[restarted].server.raft().unwrap().commit().number(), 0);
+    assert_eq!(world[restarted].said("it had another data folder"), 1);
+    grant_once(&mut world, &[first, restarted]);
+}
+
+/// The group has granted a lease without one founder. That one learns of the group, or not, and then reaches only an erased founder.
+#[test]
+fn a_founder_that_has_missed_all_entries_grants_no_lease_with_an_erased_one() {
+    for glimpses in [false, true] {
+        let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+        world.pass(60);
+        let computer = world.crash(3);
+        world.pass(3_000);
+        let (leader, erased) = (world.leader(), 3 - world.leader());
+        assert!(world.grants(leader, 7, 1));
+        link_only(&mut world, &[]);
+        world.pass(1_000);
+        link_only(
+            &mut world,
+            if glimpses { &[(1, 3), (2, 3)][usize::from(leader) - 1..][..1] } else { &[] },
+        );
+        world.start(KIND, 3, computer);
+        world.settle();
+        link_only(&mut world, &[(erased, 3)]);
+        world.start(KIND, erased, Computer::new(9));
+        world.pass(6_000);
+        assert!(!world.grants(3, 7, 2));
+        link_only(&mut world, &[(leader, 3)]);
+        world.pass(5_000);
+        assert!(world.grants(leader, 8, 3) && !world.grants(leader, 7, 4));
+    }
+}
+
+#[test]
+fn a_founder_follows_the_second_disk_of_another_once_that_has_applied_entries() {
+    for seed in [10, 20, 30, 40] {
+        let mut world = World::of(KIND, 1..=2, Elsewhere::Refuses);
+        world.pass(100);
+        let computer = world.crash(1);
+        (2..=3).for_each(|id| world.start(KIND, id, Computer::new(seed + id)));
+        world.pass(5_000);
+        world.crash(3);
+        world.start(KIND, 1, computer);
+        grant_once(&mut world, &[1, 2]);
+    }
+}
+
+#[test]
+fn founders_that_need_all_others_found_no_second_group_with_empty_folders() {
+    let start = |world: &mut World, id, computer| {
+        let (config, mut settings) = (raft_config(&raft_file(id, 3)), Settings::default());
+        settings.needs_all_founders = true;
+        let server =
+            Builder::raft(config, settings, lease::table()).open_on(&computer, world.now());
+        world.add(id, server.unwrap(), computer);
+    };
+    let mut world = World::new(Elsewhere::Refuses);
+    (1..=3).for_each(|id| start(&mut world, id, Computer::new(id)));
+    grant_once(&mut world, &[1, 2, 3]);
+    world.crash(1);
+    (2..=3).for_each(|id| start(&mut world, id, Computer::new(10 + id)));
+    world.pass(10_000);
+    assert!(!world.grants(2, 7, 3) && !world.grants(3, 7, 4));
+    assert_eq!(world[2].said("waits for node 1"), 1);
 }
 
 /// Lets the founders beside the first leader start again, and separates their own first leader from all others.
@@ -292,14 +354,21 @@ fn elected_over_few_links(seed: u8) -> World {
     world
 }
 
+/// Restarts one of five founders without its memory of the others' disks, as a released program does.
+fn restart_forgetful(world: &mut World, id: u8) {
+    let computer = world.crash(id);
+    let folder = computer.open(&raft_config(&raft_file(1, 0)).node.data).unwrap();
+    folder.remove("group").and_then(|()| folder.sync_folder()).unwrap();
+    world.start(Of::Raft(5), id, computer);
+}
+
 fn elect_two_leaders_of_one_term(seed: u8) {
     let (kind, mut world) = (Of::Raft(5), elected_over_few_links(seed));
     link_only(&mut world, &[(1, 3)]);
     assert!(!world.grants(1, 7, 1));
     world.pass(1_000);
     assert!(world[3].server.raft().unwrap().log().last().index.number() > 1);
-    let computer = world.crash(5);
-    world.start(kind, 5, computer);
+    restart_forgetful(&mut world, 5);
     world.start(kind, 2, Computer::new(9));
     link_only(&mut world, &[(1, 3), (2, 4), (2, 5), (4, 5)]);
     world.pass(8_000);
@@ -409,10 +478,12 @@ fn two_leaders_of_one_term_with_the_identity_of_a_third() -> World {
         assert!(!world.grants(leader, 7, leader.into()));
     }
 
-    let computer = world.crash(3);
-    world.start(kind, 3, computer);
+    restart_forgetful(&mut world, 3);
     link_only(&mut world, &[(2, 3), (3, 5)]);
     assert_eq!(cut_off_first_leader(&mut world, &[2, 3, 5]), 3);
+    link_only(&mut world, &[(2, 3)]);
+    world.pass(1_000);
+    restart_forgetful(&mut world, 2);
     for id in [3, 1, 4] {
         link_only(&mut world, &[(2, id)]);
         world.pass(1_000);

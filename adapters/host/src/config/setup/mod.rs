@@ -224,6 +224,12 @@ impl GroupSetup {
 }
 
 impl NodeSetup {
+    /// Lets this founder of a Raft group [wait for all others](Settings::needs_all_founders).
+    pub const fn needs_all_founders(mut self) -> Self {
+        self.settings.needs_all_founders = true;
+        self
+    }
+
     /// The address to listen on, as `HOST:PORT`. The default is the node's address as a member.
     pub fn listen(mut self, address: impl Into<String>) -> Self {
         self.listen = Some(address.into());
@@ -341,6 +347,7 @@ impl NodeSetup {
             advertise: self.advertise.clone().map(given),
             zone: self.zone.clone().map(given),
             data: given(self.data.clone()),
+            needs_all_founders: self.settings.needs_all_founders,
         };
         let timeout = || GroupsTable {
             election_timeout_ms: group.election_timeout_ms.take(),

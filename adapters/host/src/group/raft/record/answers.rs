@@ -1,6 +1,5 @@
 //! Passes the answers to this node's introduction to the gate, and words what follows from them.
 
-use super::founding::two_nodes;
 use super::lines::RUNS_WITH_OLDER;
 use super::{Ends, Gone, GroupRecord, NoLink};
 use crate::wire::address_book::Book;
@@ -8,6 +7,10 @@ use crate::wire::introduction::{Answer, Description, Refusal};
 use crate::wire::protocol::Welcome;
 use quorate::__private::gate::Misfit;
 use quorate::id::EntryId;
+
+/// Why a founder does not speak to another one.
+const OTHER_FOLDER: &str = "it had another data folder when this node first met it, and that one may have acknowledged writes; start the \
+    other founders, or, if the group was never used, empty the data folders of all founders";
 
 impl GroupRecord {
     /// What the answer of a member to the introduction means.
@@ -55,7 +58,13 @@ impl GroupRecord {
         by: Option<&Description>,
     ) -> Result<(), NoLink> {
         let peer = by.map(Description::for_gate);
-        let accepted = self.decide(|gate| gate.accepted(&book.members, ends.to, peer.as_ref()));
+        let (disk, doubted) = (by.map(|it| it.node.incarnation), self.doubted.remove(&ends.to));
+        let has_applied = disk.is_some_and(|it| doubted == Some((it, true)));
+        let accepted =
+            self.decide(|gate| gate.accepted(&book.members, ends.to, peer.as_ref(), has_applied));
+        let doubts = disk.filter(|_| accepted == Err(Misfit::TwoNodes));
+        self.doubted.extend(doubts.map(|it| (ends.to, (it, false))));
+        self.gate.asks_others |= doubts.is_some() != doubted.is_some();
         self.word_objection(ends.to);
         match accepted {
             Ok(()) => {
@@ -63,7 +72,7 @@ impl GroupRecord {
                 Ok(())
             }
             Err(Misfit::Foreign(why)) => self.refused(book, ends, by, &Refusal::of(why)),
-            Err(Misfit::TwoNodes) => Err(NoLink::Misfit(two_nodes(ends.to))),
+            Err(Misfit::TwoNodes) => Err(NoLink::Misfit(OTHER_FOLDER.to_owned())),
             Err(Misfit::Older) => Err(NoLink::Misfit(format!("it {RUNS_WITH_OLDER}"))),
         }
     }

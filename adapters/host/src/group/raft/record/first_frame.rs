@@ -85,6 +85,7 @@ impl GroupRecord {
         (config, limits, book): (&Config, &Limits, &Book),
         (since, boot): (Index, u64),
         (term, last): (Term, EntryId),
+        needs_all_founders: bool,
     ) -> Self {
         let mut founders: Vec<_> = config.member_ids().into_iter().map(NodeId::new).collect();
         founders.sort_unstable();
@@ -98,7 +99,7 @@ impl GroupRecord {
             run: Run { starts: boot, number },
             last: stored(term, last),
         };
-        let mut record = Self::open(file, since, me);
+        let mut record = Self::open(file, since, me, needs_all_founders);
         record.gate.note_last(last);
         record
     }

@@ -37,7 +37,7 @@ impl GroupRecord {
 
     /// Whether a founder may take part in its group now.
     pub(super) fn founding(&mut self, now: Instant, book: &Book) -> Founding {
-        match self.gate.founding(now, &book.members) {
+        match self.decide(|gate| gate.founding(now, &book.members)) {
             Verdict::TakesPart => Founding::TakesPart,
             Verdict::Refused(_) => Founding::Refused(self.objection.clone().unwrap_or_default()),
             Verdict::Asks { waited } => {
@@ -80,7 +80,7 @@ impl GroupRecord {
 }
 
 /// Why a founder does not found a group.
-pub(super) fn two_nodes(node: NodeId) -> String {
+fn two_nodes(node: NodeId) -> String {
     format!(
         "two nodes are node {node} of this group; check the addresses in the configuration files, or give \
          each group a number of its own"

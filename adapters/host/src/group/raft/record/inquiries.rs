@@ -1,5 +1,5 @@
 //! Whom a node asks how they stand, beside its connections to the members: [suspects](super::rivals), founders that may have
-//! gone on without it, and all members while its data folder is a [copy](super::copy).
+//! gone on without it or that have another disk now, and all members while its data folder is a [copy](super::copy).
 
 use super::{Ends, GroupRecord, NoLink, RUNS_WITH_OLDER, written};
 use crate::sorted::SortedMap;
@@ -12,7 +12,9 @@ use quorate::id::{Index, NodeId};
 impl GroupRecord {
     /// The nodes to ask, with their addresses.
     pub(crate) fn inquiries(&self, book: &Book) -> SortedMap<NodeId, String> {
-        let members = book.others().filter(|_| self.copied.is_some());
+        let members = book
+            .others()
+            .filter(|it| self.copied.is_some() || self.doubted.contains_key(&it.1.node));
         let members = members.map(|(_, it)| (it.node, it.address.clone()));
         let ahead = self.gate.overtaking(&book.members).map(|it| (it.node, it.address.clone()));
         members.chain(self.suspects(book)).chain(ahead).collect()
@@ -41,6 +43,9 @@ impl GroupRecord {
         let standing = match &answer.refusal {
             Some(Refusal::OnlyAsked(standing, known)) => {
                 let Standing { last, has_applied, applied_term, first_terms, .. } = **standing;
+                if let Some(doubted) = self.doubted.get_mut(&peer.node.node) {
+                    *doubted = (peer.node.incarnation, has_applied);
+                }
                 let by =
                     (&peer.for_gate(), &Progress { last, has_applied, applied_term, first_terms });
                 if peer.node.node == ends.to

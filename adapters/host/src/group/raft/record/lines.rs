@@ -44,6 +44,10 @@ impl GroupRecord {
                                   replaced by older data; stop one of the copies, and run `quorate replace` \
                                   with an empty data folder"
                 .to_owned(),
+            Refusal::Hello(Welcome::OtherLife { known }) if by.is_some_and(|by| !by.is_founded) => format!(
+                "it has met another incarnation of this node ({known}), which may have acknowledged writes; start the other \
+                 founders, or, if the group was never used, empty the data folders of all founders"
+            ),
             Refusal::Hello(Welcome::OtherLife { known } | Welcome::Outlived { by: known }) if asks => {
                 format!(
                     "the group exists and knows another incarnation of this node ({known}), whose data is \

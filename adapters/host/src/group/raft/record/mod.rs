@@ -29,7 +29,7 @@ use away::Away;
 use founding::WARNING;
 use lines::RUNS_WITH_OLDER;
 use quorate::__private::gate::{Entry, Gate, Urgency};
-use quorate::id::{Index, NodeId, Slot};
+use quorate::id::{Incarnation, Index, NodeId, Slot};
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
 use std::fmt::Debug;
@@ -47,6 +47,8 @@ pub(crate) struct GroupRecord {
     pub(crate) to_log: Vec<Line>,
     copied: Option<copy::Copied>,
     rivals: Option<rivals::Rivals>,
+    /// The founders that have answered with another disk than this node has met, and whether that disk has applied an entry.
+    doubted: SortedMap<NodeId, (Incarnation, bool)>,
     pub(crate) has_leader: bool,
     /// The last lines that were logged about each peer.
     logged: SortedMap<NodeId, Vec<String>>,
@@ -76,6 +78,7 @@ impl GroupRecord {
             moved: SortedMap::new(),
             copied: None,
             rivals: None,
+            doubted: SortedMap::new(),
             has_leader: false,
             logged: SortedMap::new(),
             addresses: SortedMap::new(),
@@ -88,9 +91,15 @@ impl GroupRecord {
 
     /// The record of a node that starts. `me` says whether its log holds anything, and contains a random
     /// number as the identity, which counts if the node must make one.
-    pub(crate) fn open(file: Option<Vec<u8>>, since: Index, me: Description) -> Self {
+    pub(crate) fn open(
+        file: Option<Vec<u8>>,
+        since: Index,
+        me: Description,
+        is_strict: bool,
+    ) -> Self {
         let mut file = file.and_then(decode).unwrap_or_default();
-        let gate = Gate::open(file.for_gate(), since, me.for_gate());
+        let open = if is_strict { Gate::open_strict } else { Gate::open };
+        let gate = open(file.for_gate(), since, me.for_gate());
         let outdated = file.outdated.take().filter(|_| !gate.asks());
         let mut record = Self { gate, outdated, ..Self::unused(me.node, me.slot) };
         record.decide(|_| ());

@@ -51,7 +51,7 @@ fn node(id: u64, founders: &[u64], known: Option<u64>, incarnation: u64, identit
         last,
     };
     let book = Book::new((me, slot, Index::ZERO), Address::default(), BTreeMap::new(), page);
-    let mut record = GroupRecord::open(None, Index::ZERO, description);
+    let mut record = GroupRecord::open(None, Index::ZERO, description, false);
     if known.is_some() {
         record.decide(Gate::lead);
     }
