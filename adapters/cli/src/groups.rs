@@ -57,6 +57,8 @@ pub(crate) enum GroupCommand {
         #[command(flatten)]
         nodes: Nodes,
     },
+    #[command(flatten)]
+    Anew(crate::recover::one_group::OneGroup),
     /// List the groups.
     List {
         #[command(flatten)]
@@ -73,14 +75,14 @@ pub(crate) struct Nodes {
     /// The nodes, as HOST:PORT, separated by commas; or set QUORATE_NODES.
     #[arg(id = "nodes", long = "nodes", value_name = "A,B,C", default_value = crate::trial::NODE)]
     #[arg(value_delimiter = ',', value_parser = address)]
-    addresses: Vec<String>,
+    pub(crate) addresses: Vec<String>,
     /// How long to wait for an answer, such as 500ms, 10s or 2m.
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration)]
-    timeout: Duration,
+    pub(crate) timeout: Duration,
     /// Reach the nodes over TLS: a PEM file with your certificate for group 0 and its key, made by `quorate keys`. The authority's
     /// certificate is `authority.pem` beside it [default: no TLS].
     #[arg(long, value_name = "FILE", value_parser = identity)]
-    identity: Option<Identity>,
+    pub(crate) identity: Option<Identity>,
 }
 
 /// The options for a cluster whose nodes may lie.
@@ -95,7 +97,7 @@ pub(crate) struct AsOperator {
 }
 
 impl AsOperator {
-    fn signed(&self, nodes: &Nodes) -> Option<Signed> {
+    pub(crate) fn signed(&self, nodes: &Nodes) -> Option<Signed> {
         let (config, key) = self.config.clone().zip(self.key.clone())?;
         Some(Signed { config, key, identity: nodes.identity.clone(), timeout: nodes.timeout })
     }
@@ -148,6 +150,7 @@ pub(crate) fn run(command: &GroupCommand) -> Verdict {
                 )),
             }
         }
+        GroupCommand::Anew(command) => crate::recover::one_group::run(command),
         GroupCommand::List { nodes, json } => list(nodes, *json),
     }
 }

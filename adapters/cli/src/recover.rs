@@ -3,6 +3,7 @@
 
 mod certified;
 mod cluster;
+pub(crate) mod one_group;
 mod saved;
 
 use crate::arguments::{Group, Recovery, Signatures};
