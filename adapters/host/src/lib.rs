@@ -130,6 +130,7 @@ pub mod __private {
     pub use crate::group::running::{Prospect, check, named};
     pub use crate::server::builder::joining_through;
     pub use crate::storage::unmerged::on_platform::merge_commands;
+    pub use crate::wire::census::{Census, Condition, GroupHealth, Presence};
 }
 
 #[cfg(not(quorate_without_legacy))]

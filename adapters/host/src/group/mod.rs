@@ -9,7 +9,7 @@ pub mod hybrid;
 #[doc(hidden)]
 pub mod hybrid_cluster;
 pub mod raft;
-mod raft_member;
+pub(crate) mod raft_member;
 pub(crate) mod running;
 pub(crate) mod stopped;
 pub(crate) mod trial;

@@ -19,6 +19,7 @@ impl Observer {
     #[inline]
     pub(crate) fn committed(&self, waited: Span) {
         self.commits.add(waited);
+        self.totals.iter().for_each(|it| it.commits.add(waited));
     }
 
     /// All figures by name.
@@ -36,11 +37,18 @@ impl Observer {
             figures.push((format!("lag_node_{node}"), lag));
             figures.push((format!("silent_ms_node_{node}"), silent.as_millis()));
         }
-        if let Some((ahead, behind)) = self.clocks.difference(now, replica) {
-            figures.push(("clock_ahead_ms".to_owned(), ahead.as_millis()));
-            figures.push(("clock_behind_ms".to_owned(), behind.as_millis()));
-        }
+        figures.extend(self.clock_figures(now, replica).map(|it| (it.0.to_owned(), it.1)));
         figures
+    }
+
+    pub(crate) fn clock_figures<S: Service>(
+        &self,
+        now: Now,
+        replica: &Replica<S>,
+    ) -> impl Iterator<Item = (&'static str, u64)> {
+        self.clocks.difference(now, replica).into_iter().flat_map(|(ahead, behind)| {
+            [("clock_ahead_ms", ahead.as_millis()), ("clock_behind_ms", behind.as_millis())]
+        })
     }
 
     /// If this node leads: how many entries each other member has not acknowledged, and for how long it is silent.

@@ -21,7 +21,7 @@ pub(super) struct Leadership {
     /// Whether a line has said that there is no leader.
     is_told: bool,
     /// Whether the last leader was silent when this node lost it.
-    was_silent: bool,
+    pub(super) was_silent: bool,
 }
 
 impl Leadership {

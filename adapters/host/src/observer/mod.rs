@@ -2,8 +2,11 @@
 //!
 //! The driver passes every step of its replica, with the step's events, to one `Observer`. That passes them on to the
 //! recording, the notices about clocks, the counters and the log. Nothing per command or heartbeat is logged.
+//!
+//! A node of either kind of cluster has a `ClusterObserver`, which sums up its groups.
 
 mod clocks;
+mod cluster;
 mod durations;
 pub(crate) mod events;
 mod figures;
@@ -12,10 +15,13 @@ mod leader;
 pub mod recording;
 pub(crate) mod refusals;
 mod silence;
+mod survey;
 
+pub(crate) use cluster::{ClusterObserver, Totals};
 pub use durations::Durations;
 pub use events::EventLog;
 pub(crate) use events::rules_line;
+pub(crate) use survey::Survey;
 
 #[cfg(not(quorate_without_legacy))]
 #[doc(hidden)]
@@ -61,6 +67,11 @@ pub(crate) struct Observer {
     syncs: Option<Arc<Durations>>,
     /// When a message from each member last arrived, by slot.
     heard: Vec<Instant>,
+    /// Whether the group was quiesced at the last look, and when it last was. Its members say nothing meanwhile.
+    is_quiesced: bool,
+    quiet_until: Instant,
+    /// The counters of the node, if it has many groups.
+    pub(crate) totals: Option<Arc<Totals>>,
     /// The other members.
     members: SortedMap<Slot, MemberId>,
     /// Whether this node was asked to hand leadership over.
@@ -88,6 +99,9 @@ impl Observer {
             commits: Durations::default(),
             syncs: None,
             heard: vec![Instant::ORIGIN; Members::MOST],
+            is_quiesced: false,
+            quiet_until: Instant::ORIGIN,
+            totals: None,
             members: members_of(book),
             hands_over: false,
             happened: Vec::new(),
@@ -136,7 +150,8 @@ impl Observer {
 
     /// For how long this node, which leads, has not heard a member.
     pub(crate) fn silent_for(&self, now: Now, from: Slot) -> Span {
-        self.silence.lasts(now.mono, self.heard(from))
+        let quiet_until = if self.is_quiesced { now.mono } else { self.quiet_until };
+        self.silence.lasts(now.mono, self.heard(from).max(quiet_until))
     }
 
     /// Notes that no member has taken the leadership that this node has offered.
@@ -202,16 +217,22 @@ impl Observer {
             self.note(now, event, name);
         }
         let raft = replica.raft();
+        if std::mem::replace(&mut self.is_quiesced, raft.is_quiesced()) {
+            self.quiet_until = now.mono;
+        }
         // The first term of an epoch has no leader: a member only stands for the sender of its entries.
         let leader =
             raft.leader().map(|slot| (slot, raft.term())).filter(|it| !it.1.is_certified());
         if self.leadership.present() != leader {
-            let heard = self.leadership.present().map(|(slot, _)| self.heard(slot));
+            let heard =
+                self.leadership.present().map(|(slot, _)| self.heard(slot).max(self.quiet_until));
             let (me, timeout) = (raft.config().me, raft.config().election_timeout);
             let (is_new, line) =
                 self.leadership.change(now.mono, leader, heard, (me, timeout), name);
             if is_new {
+                let has_failed = std::mem::take(&mut self.leadership.was_silent);
                 self.events.count("leader_changes");
+                self.totals.iter().filter(|_| has_failed).for_each(|it| it.lose_leader(now.mono));
             }
             self.say(line);
         }
@@ -286,7 +307,10 @@ impl Observer {
         let heard = &self.heard;
         let others = || book.others().map(|(slot, _)| (slot, at(heard, slot)));
         let waits = self.leadership.wait(now.mono, timeout, others, name);
-        let silent = self.silence.look(now.mono, (raft.leads(), timeout), others, name);
+        // A node with many groups watches the other nodes once for all of them.
+        let watches = raft.leads() && self.totals.is_none();
+        let silent = self.silence.look(now.mono, (watches, timeout), others, name);
+        self.silence.follow(now.mono, raft.leads());
         if waits.is_some() || !silent.is_empty() {
             waits.into_iter().chain(silent).for_each(|line| self.say(Some(line)));
         }
@@ -296,6 +320,7 @@ impl Observer {
     }
 
     fn note(&mut self, now: Now, event: Event, name: impl Fn(Slot) -> String) {
+        self.totals.iter().for_each(|it| it.count(event));
         let line = match event {
             Event::SteppedDown { term, why: SteppedDown::HigherTerm }
                 if std::mem::take(&mut self.hands_over) =>

@@ -41,6 +41,10 @@ impl Silence {
         now.since(heard.max(self.leads_since.unwrap_or(now)))
     }
 
+    pub(super) fn follow(&mut self, now: Instant, leads: bool) {
+        self.leads_since = leads.then(|| self.leads_since.unwrap_or(now));
+    }
+
     /// The lines about members that have become silent. `others` are the other members, and when each was last heard.
     pub(super) fn look<I: Iterator<Item = (Slot, Instant)>>(
         &mut self,
@@ -50,7 +54,6 @@ impl Silence {
         name: impl Fn(Slot) -> String,
     ) -> Vec<Line> {
         if !leads {
-            self.leads_since = None;
             return Vec::new();
         }
         let leads_since = *self.leads_since.get_or_insert(now);

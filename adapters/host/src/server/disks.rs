@@ -372,6 +372,11 @@ impl Disks {
 }
 
 impl Io {
+    /// How long the writes to the log take.
+    pub(super) fn figures_of_syncs(&self) -> Vec<(String, u64)> {
+        self.disks.syncs[0].figures("sync")
+    }
+
     /// Begins a job on the state. A node that ends waits for it.
     pub(super) fn work_on_state(&mut self, work: jobs::Job) {
         let mut job = Job::new(move || Happened::Written(Written::State(work())));
@@ -400,7 +405,7 @@ impl Io {
                 Some(Durable::Council(done))
             }
             Written::Shared(files, done) => {
-                disks.shared.finish(now, files);
+                disks.syncs[0].add(disks.shared.finish(now, files));
                 Some(Durable::Shared(done))
             }
             Written::Divergence(files, (outcome, lines)) => {

@@ -6,7 +6,7 @@
 
 use super::frame;
 use super::protocol::{Ask, ReplyBody, Request};
-use crate::wire::diagnostics;
+use super::transfer::Transfer;
 use quorate::id::GroupId;
 
 /// The number of the request. Clients number their other requests from 1.
@@ -51,6 +51,10 @@ pub(crate) const WAITING: u64 = u64::MAX - 1_004;
 /// The number of the request for the groups that a cluster has removed. The answer has a word `FIRST-LAST` for each range.
 pub const REMOVED: u64 = u64::MAX - 1_005;
 
+/// The number of the request for the health of all groups of a cluster. A node answers it under the number of any group.
+#[doc(hidden)]
+pub const CENSUS: u64 = u64::MAX - 1_050;
+
 /// The number of the request whether the node is ready. [`Readiness::read`](crate::observer::health::Readiness::read) reads the answer.
 pub const READY: u64 = u64::MAX - 1_100;
 
@@ -76,6 +80,44 @@ pub(crate) const EXPORT: u64 = u64::MAX - 1_000_000;
 /// Which of these parts a request asks for, by its number.
 pub(crate) fn export_asked(number: u64) -> Option<u64> {
     EXPORT.checked_sub(number).filter(|part| *part < 1 << 32)
+}
+
+/// What [`Ask::Status`] means under a number.
+#[derive(Clone, Copy)]
+pub(crate) enum Question {
+    Status,
+    Trouble,
+    Ready,
+    Figures,
+    Unused,
+    Degraded,
+    Removed,
+    Census,
+    Transfer(Transfer),
+    /// A part of a backup.
+    Backup,
+    /// A part of a database's backup.
+    Export,
+    /// Only the machine may know it.
+    Other,
+}
+
+impl Question {
+    pub(crate) fn under(number: u64) -> Self {
+        match number {
+            NUMBER => Self::Trouble,
+            READY => Self::Ready,
+            FIGURES => Self::Figures,
+            UNUSED => Self::Unused,
+            DEGRADED => Self::Degraded,
+            REMOVED => Self::Removed,
+            CENSUS => Self::Census,
+            _ if part_asked(number).is_some() => Self::Backup,
+            _ if export_asked(number).is_some() => Self::Export,
+            ..EXPORT => Self::Status,
+            _ => Transfer::asked(number).map_or(Self::Other, Self::Transfer),
+        }
+    }
 }
 
 /// The frame of the request for trouble.
@@ -109,5 +151,5 @@ pub(crate) const PARTS: u64 = 4_096;
 
 /// Which part a request asks for, by its number.
 pub(crate) fn part_asked(number: u64) -> Option<u64> {
-    diagnostics::BACKUP.checked_sub(number).filter(|part| *part < PARTS)
+    BACKUP.checked_sub(number).filter(|part| *part < PARTS)
 }

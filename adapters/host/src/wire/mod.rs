@@ -2,6 +2,7 @@
 
 pub mod address_book;
 pub(crate) mod bytes;
+pub(crate) mod census;
 pub mod degraded;
 pub mod diagnostics;
 pub mod frame;

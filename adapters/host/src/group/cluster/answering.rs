@@ -7,7 +7,7 @@ use super::driver::Driver;
 use super::state::{CommandOf, QueryOf, RequestOf};
 use crate::group::raft_member::{Caller, NodeView as _, Reading};
 use crate::service::Service;
-use crate::wire::diagnostics;
+use crate::wire::diagnostics::{self, Question};
 use crate::wire::protocol::{Ask, ReplyBody, Request};
 use crate::wire::read_lease;
 use crate::wire::transfer::Transfer;
@@ -28,6 +28,10 @@ impl<S: Service> Driver<S> {
         mut request: RequestOf<S>,
         io: &mut impl Io,
     ) {
+        if let Request { number: diagnostics::CENSUS, ask: Ask::Status } = request {
+            let body = self.diagnose(group, Question::Census, io);
+            return reply::<S>(group, (connection, request.number), body, io);
+        }
         if group == DIRECTORY
             && let Some(body) = self.objection(&mut request)
         {
@@ -133,9 +137,9 @@ impl<S: Service> Driver<S> {
                 self.reading.insert(group);
                 return;
             }
-            Ask::Status => match Transfer::asked(from.1) {
-                Some(it) => self.transfer(group, it, io).unwrap_or(ReplyBody::NotLeader { leader: None }),
-                None => self.diagnose(group, from.1),
+            Ask::Status => match Question::under(from.1) {
+                Question::Transfer(it) => self.transfer(group, it, io).unwrap_or(ReplyBody::NotLeader { leader: None }),
+                other => self.diagnose(group, other, io),
             },
             Ask::Members => ReplyBody::Members(self.members(group)),
             Ask::Leave { node } if group == DIRECTORY => self.dismiss(node, io),
@@ -163,9 +167,11 @@ impl<S: Service> Driver<S> {
         io: &mut impl Io,
     ) {
         let is_placed = self.placement(group).is_some();
-        let is_of_group = diagnostics::part_asked(from.1).is_some()
-            || S::IS_DETACHED && diagnostics::export_asked(from.1).is_some()
-            || Transfer::asked(from.1).is_some();
+        let is_of_group = match Question::under(from.1) {
+            Question::Backup | Question::Transfer(_) => true,
+            Question::Export => S::IS_DETACHED,
+            _ => false,
+        };
         match ask {
             Ask::Status if is_placed && !is_of_group => self.answer(group, from, Ask::Status, io),
             Ask::Members if is_placed && group == DIRECTORY => {

@@ -9,6 +9,7 @@ use crate::group::Stopped;
 use crate::group::collecting::Collecting;
 use crate::group::raft::jobs::{Finished, Job, job};
 use crate::logging::{Level, Line};
+use crate::observer::Totals;
 use crate::observer::events::about_size;
 use crate::service::Service;
 use crate::storage::shared_log::Task;
@@ -57,8 +58,9 @@ pub(super) struct Stepped {
 }
 
 impl Stepped {
-    pub(super) fn collect(&mut self) -> impl Outbox<Output> {
+    pub(super) fn collect(&mut self, totals: &Totals) -> impl Outbox<Output> {
         Collecting(&mut self.outputs, |event| {
+            totals.count(event);
             if matches!(
                 event,
                 Event::StateLarge { .. } | Event::StateTooLarge { .. } | Event::StateFits
@@ -137,7 +139,8 @@ impl<S: Service> Driver<S> {
         io: &mut impl Io,
     ) {
         let Some(it) = self.groups.get_mut(&group).filter(|it| it.since == since) else { return };
-        let adopted = self.node.adopt(group, encoded, &mut self.outbox.collect());
+        let adopted =
+            self.node.adopt(group, encoded, &mut self.outbox.collect(&self.observer.totals));
         if let Some(snapshot) = adopted {
             it.storing = it.storing.saturating_add(1);
             io.disk(Task::Group(group, store::Task::Snapshot { snapshot, bytes }));

@@ -35,6 +35,7 @@ pub(crate) mod map;
 mod members;
 mod moves;
 mod node_view;
+mod observing;
 mod planner;
 mod preconditions;
 mod queues;
@@ -86,4 +87,8 @@ pub trait Io {
     fn replaced(&mut self, nodes: &[NodeId]);
     /// Logs a line.
     fn log(&mut self, line: &crate::logging::Line);
+    /// What the runtime counts, for the figures of the node.
+    fn figures(&self) -> Vec<(String, u64)> {
+        Vec::new()
+    }
 }

@@ -12,6 +12,7 @@ use super::state::{
 };
 use super::view::View;
 use crate::group::raft_member::{Caller, Clients, NodeView, RaftMember};
+use crate::observer::Durations;
 use crate::service::queries::TOO_MUCH;
 use crate::service::{Service, rules};
 use crate::storage::backup::file::Backup;
@@ -32,6 +33,7 @@ pub(super) struct GroupView<'a, S: Service, I> {
     view: &'a View,
     alone: &'a mut DegradedGroups<S>,
     backup: &'a mut Kept,
+    commits: &'a Durations,
     now: Instant,
     io: &'a mut I,
 }
@@ -47,7 +49,9 @@ impl<S: Service> Driver<S> {
         let Self { node, view, alone, backup, .. } = self;
         let (group, replica) = (self.groups.get_mut(&id)?, node.group(id)?);
         let (database, now) = (self.databases.get_mut(id), self.now.mono);
-        let it = GroupView { id, group, replica, database, node, view, alone, backup, now, io };
+        let commits = &self.observer.totals.commits;
+        let it =
+            GroupView { id, group, replica, database, node, view, alone, backup, commits, now, io };
         Some(RaftMember(it))
     }
 }
@@ -100,6 +104,11 @@ impl<S: Service, I: Io> NodeView for GroupView<'_, S, I> {
         } else {
             ReplyBody::Rejected(rules::TOO_NEW.replace("status", "status --group 0"))
         }
+    }
+
+    #[inline]
+    fn committed(&mut self, since: Instant) {
+        self.commits.add(self.now.since(since));
     }
 
     fn answer(&self, query: &QueryOf<S>) -> Body<S> {

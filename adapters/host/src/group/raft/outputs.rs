@@ -50,7 +50,7 @@ pub(crate) struct Outputs {
     /// For the figures: the connections that were refused, how many are open, and how many may be.
     pub(crate) connections: (Refusals, usize, usize),
     /// The figures of a node with many groups.
-    pub(crate) of_node: Vec<(&'static str, u64)>,
+    pub(crate) of_node: Vec<(String, u64)>,
 }
 
 impl Outputs {
@@ -102,7 +102,7 @@ impl Io for Outputs {
     fn figures(&self) -> Vec<(String, u64)> {
         let (refusals, open, most) = self.connections;
         let mut figures = refusals.figures(open, most);
-        figures.extend(self.of_node.iter().map(|(name, value)| ((*name).to_owned(), *value)));
+        figures.extend(self.of_node.iter().cloned());
         figures
     }
 }

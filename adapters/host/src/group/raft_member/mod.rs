@@ -16,7 +16,7 @@ mod without_quorum;
 pub(super) use commands::WaitsFor;
 pub(super) use reads::Reading;
 pub(super) use replies::encode_reply;
-pub(super) use report::{NO_ROLE, lines_of, role_of};
+pub(crate) use report::{NO_ROLE, lines_of, role_of, status_without_replica};
 
 use crate::service::Service;
 use crate::storage::backup::file::Backup;
@@ -68,7 +68,7 @@ pub(super) trait NodeView {
     /// The reply to a command that needs higher rules than the state has.
     fn too_new(&self, command: &CommandIn<Self>) -> BodyIn<Self>;
     /// Notes that a command is applied which was submitted then.
-    fn committed(&mut self, _: Instant) {}
+    fn committed(&mut self, since: Instant);
     /// The reply to a change of the roster that is applied.
     fn roster_reply(&self, _: WaitsFor) -> BodyIn<Self> {
         ReplyBody::Unknown

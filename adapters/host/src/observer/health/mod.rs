@@ -4,8 +4,10 @@
 //! writes: see [`Readiness`]. A quiet node knows neither whether its disk works nor whether the others answer. So it finds
 //! out when it is asked, and its first answer may be [`Readiness::Checking`].
 
+mod check;
 mod probe;
 
+pub(crate) use check::Health;
 pub(crate) use probe::{DiskProbe, Probed, probe};
 
 use quorate::time::Span;

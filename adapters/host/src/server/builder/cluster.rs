@@ -6,7 +6,7 @@ use crate::config::cluster::Config;
 use crate::group::cluster::anew::former_nodes;
 use crate::group::cluster::directory::DIRECTORY;
 use crate::group::cluster::driver::Driver;
-use crate::observer::health::DiskProbe;
+use crate::observer::health::Health;
 use crate::server::Output;
 use crate::server::connections::Port;
 use crate::server::disks::Disks;
@@ -64,7 +64,8 @@ pub(super) fn open_with<S: Service, P: Platform>(
         Disks::new(platform, data, data).map_err(|it| StartError::Open(unusable(it)))?;
     disks.add_shared(platform.clone(), (log, data.join(divergence::FOLDER)), folder);
     disks.prepare(platform, data, shared_log::options());
-    driver.probe = Some(DiskProbe::new(data.clone()));
+    driver.health = Health::new(data.clone());
+    driver.health.probe();
     let identity = config.identity.as_ref();
     identity.inspect(|it| it.watch(DIRECTORY, Some(me)));
     let port = Port::unsigned(None, identity, platform.connections());

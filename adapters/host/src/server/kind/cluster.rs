@@ -13,7 +13,6 @@ use crate::group::cluster::view::Gone;
 use crate::group::cluster::wire::{Item, NODES, batch_of, request_in};
 use crate::group::raft::jobs::Finished;
 use crate::logging::{Level, Line};
-use crate::observer::health::DiskProbe;
 use crate::server::connections::Peer;
 use crate::server::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
 use crate::server::disks::{Durable, Shared};
@@ -71,6 +70,11 @@ impl cluster::Io for Effects<'_> {
 
     fn replaced(&mut self, nodes: &[NodeId]) {
         self.1.replaced(self.0, nodes);
+    }
+
+    fn figures(&self) -> Vec<(String, u64)> {
+        let (refusals, open, most) = self.0.connections.figures();
+        [refusals.figures(open, most), self.0.figures_of_syncs()].concat()
     }
 
     fn log(&mut self, line: &Line) {
@@ -269,7 +273,7 @@ impl<S: Service> Node for ClusterNode<S> {
             Event::Durable(Durable::Shared(Err(failed))) => self.nodes.end = Some(failed.into()),
             Event::Durable(Durable::State(result)) => self.finished.push(result),
             Event::Durable(Durable::Probed(result)) => {
-                self.driver.probe.iter_mut().for_each(|it| it.ended(io.now.mono, result.clone()));
+                self.driver.health.probe().ended(io.now.mono, result);
             }
             Event::Stop if self.admission.is_some() => self.must_stop = true,
             Event::Stop => self.events.push(driver::Event::HandOver),
@@ -305,7 +309,7 @@ impl<S: Service> Node for ClusterNode<S> {
             while let Some(job) = self.driver.next_job() {
                 io.work_on_state(job);
             }
-            if self.driver.probe.as_mut().is_some_and(DiskProbe::is_wanted) {
+            if self.driver.health.probe().is_wanted() {
                 io.disks.probe.waiting.push(());
             }
             if self.is_ahead && now >= self.save_at {

@@ -33,7 +33,8 @@ use super::state::{CommandOf, QueryOf, RequestOf, State};
 use super::view::View;
 use super::wire::{Batch, Frames};
 use crate::group::raft_member::Clients;
-use crate::observer::health::DiskProbe;
+use crate::observer::ClusterObserver;
+use crate::observer::health::Health;
 use crate::service::Service;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::backup::transfer::Kept;
@@ -147,8 +148,8 @@ pub struct Driver<S: Service> {
     pub(crate) floors: Option<Floors>,
     /// The nodes that have started with a copy of their data folder, each with that start.
     pub(super) copies: SortedMap<NodeId, Incarnation>,
-    /// `None` unless a server runs the probes of the disk.
-    pub(crate) probe: Option<DiskProbe>,
+    pub(crate) health: Health,
+    pub(super) observer: ClusterObserver,
     pub(super) backup: Kept,
     pub(super) clocks: Clocks,
     pub(super) spreading: Spreading,
@@ -205,7 +206,8 @@ impl<S: Service> Driver<S> {
             raising,
             floors: None,
             copies: SortedMap::new(),
-            probe: None,
+            health: Health::default(),
+            observer: ClusterObserver::default(),
             backup: Kept::default(),
             clocks: Clocks::default(),
             spreading: Spreading::default(),
@@ -282,6 +284,9 @@ impl<S: Service> Driver<S> {
         self.send_wishes();
         self.plan(io);
         self.follow_databases(io);
+        if now.mono >= self.observer.look_at {
+            self.observe(io);
+        }
         self.flush(io);
     }
 

@@ -35,6 +35,7 @@ impl<S: Service> Driver<S> {
         input: Input<'_, CommandOf<S>>,
         io: &mut impl Io,
     ) -> Result<(), Refused> {
+        let is_tick = matches!(input, Input::Tick);
         let stepping = match &input {
             Input::Group { group, .. } | Input::Message { group, .. } => Some(*group),
             Input::Tick => self.node.next_group(),
@@ -42,7 +43,10 @@ impl<S: Service> Driver<S> {
         };
         let input =
             if S::IS_DETACHED { self.databases.admit(&self.node, input) } else { Ok(input) };
-        let stepped = input.and_then(|it| self.node.step(self.now, it, &mut self.outbox.collect()));
+        let stepped = input.and_then(|it| {
+            self.node.step(self.now, it, &mut self.outbox.collect(&self.observer.totals))
+        });
+        stepping.filter(|_| is_tick).into_iter().for_each(|group| self.note_leader(group));
         match stepping {
             Some(group) if S::IS_DETACHED => self.databases.stir(group),
             Some(group) => self.follow_size(group, io),
@@ -95,10 +99,15 @@ impl<S: Service> Driver<S> {
                 }
             }
             replica::Output::Leading => {
-                (it.holds_back, it.lost_at) = (None, None);
+                it.holds_back = None;
+                let had_leader = it.lost_at.take().is_some();
                 if !std::mem::take(&mut it.was_asked) {
                     self.owe(group, STEADY);
+                    if had_leader {
+                        self.observer.totals.lose_leader(now);
+                    }
                 }
+                self.note_leader(group);
                 self.alone.stir(group);
                 self.raising.leads(group);
                 self.may_change(group);
@@ -113,6 +122,7 @@ impl<S: Service> Driver<S> {
                     io.log(&Line::new(Level::Error, line).by(self.settings.me));
                 }
                 self.alone.stir(group);
+                self.note_leader(group);
             }
             replica::Output::NotTransferred { .. } => self.owe(group, STEADY),
             replica::Output::Readable { .. } => {

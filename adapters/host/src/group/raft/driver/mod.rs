@@ -17,7 +17,6 @@ mod commands;
 mod first_entries;
 mod forward;
 mod hand_over;
-mod health;
 mod interrupted;
 mod machine;
 mod members;
@@ -38,6 +37,7 @@ use crate::disk::folder::StateLimits;
 use crate::group::agreement::Agreement;
 use crate::group::earlier;
 use crate::group::raft_member::Clients;
+use crate::observer::health::Health;
 use crate::observer::recording::Recorder;
 use crate::observer::{Durations, Observed, Observer};
 use crate::service::{Service, rules};
@@ -53,7 +53,6 @@ use crate::wire::short::{self, Readers};
 use alone::QuorumWatch;
 use commands::Asked;
 use forward::Forwarded;
-use health::Health;
 use quorate::__private::gate::{Compared, changes_members};
 use quorate::Refused;
 use quorate::id::{GroupId, Index, Members, NodeId, Slot, Term};
@@ -107,6 +106,8 @@ pub struct Driver<S: Service, M = Replica<S>> {
     left: Term,
     /// Whether the group may have boards as members.
     has_boards: bool,
+    /// Whether the group tolerates lying members. One node's word about the state is not enough then.
+    has_epochs: bool,
     /// `None` if this driver raises no rules number: the state has none, the group may have boards, or a council does that.
     agreement: Option<Agreement>,
     /// The time of the present turn.
@@ -124,9 +125,10 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     /// A driver for a replica that was just recovered, with its address book.
     pub fn new(config: &Config, core: M, book: Book) -> Self {
         let introduced = [(book.slot(), (book.me(), book.address()))];
-        let raises = core.replica().state().rules_number().is_some()
-            && core.answer(diagnostics::EPOCH).is_none();
+        let has_epochs = core.answer(diagnostics::EPOCH).is_some();
+        let raises = core.replica().state().rules_number().is_some() && !has_epochs;
         Self {
+            has_epochs,
             agreement: raises.then(|| Agreement::new(book.slot(), rules::Policy::default())),
             group: GroupId::new(config.group.id),
             introduced: introduced.into(),

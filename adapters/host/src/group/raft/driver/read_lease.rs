@@ -150,7 +150,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     ) -> Option<S::Query> {
         let replica = self.core.replica();
         let body = match self.read_lease.promise {
-            None if self.has_epochs() => ReplyBody::Rejected(AMONG_LIARS.to_owned()),
+            None if self.has_epochs => ReplyBody::Rejected(AMONG_LIARS.to_owned()),
             // The client stays with the leader, so its next read takes one round trip.
             _ if !replica.raft().leads() => self.member(io).redirection(),
             None => ReplyBody::Rejected(IS_OFF.to_owned()),

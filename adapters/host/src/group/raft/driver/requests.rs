@@ -6,7 +6,7 @@ use super::{Body, Driver};
 use crate::group::raft_member::{Caller, Reading, WaitsFor};
 use crate::service::Service;
 use crate::storage::backup::is_from_clock;
-use crate::wire::diagnostics;
+use crate::wire::diagnostics::{self, Question};
 use crate::wire::protocol::{Ask, ReplyBody, Request};
 use crate::wire::read_lease::is_marked;
 use crate::wire::transfer::Transfer;
@@ -100,7 +100,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     }
 
     /// Begins a transfer of leadership, or says how it stands.
-    fn transfer(&mut self, now: Now, asked: Transfer, io: &mut impl Io) -> Body<S> {
+    pub(crate) fn transfer(&mut self, now: Now, asked: Transfer, io: &mut impl Io) -> Body<S> {
         let raft = self.core.replica().raft();
         let silence = raft.config().election_timeout.times(SILENCE);
         // The members of a quiesced group send nothing.
@@ -121,20 +121,20 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         let (number, leads) = (from.1, self.core.replica().raft().leads());
         let body = match ask {
             Ask::Submit(_) | Ask::Query(_) => return, // `request` collects these.
-            Ask::Status if number == diagnostics::UNSIGNED_STATE && self.has_epochs() => {
+            Ask::Status if number == diagnostics::UNSIGNED_STATE && self.has_epochs => {
                 return self.member(io).read(from, Reading::Backup);
             }
-            Ask::Status if number == diagnostics::BACKUP && self.has_epochs() => {
+            Ask::Status if number == diagnostics::BACKUP && self.has_epochs => {
                 let why = "belongs to a group that tolerates lying members, whose backups have signatures; use --council and --key";
                 ReplyBody::Rejected(why.to_owned())
             }
             Ask::Status if self.member(io).gives_backup(from) => return,
-            Ask::Status => match Transfer::asked(number) {
-                Some(asked) => self.transfer(now, asked, io),
-                None => self.diagnose(now, number, io),
+            Ask::Status => match Question::under(number) {
+                Question::Transfer(asked) => self.transfer(now, asked, io),
+                other => self.diagnose(now, other, number, io),
             },
             Ask::Members => ReplyBody::Members(self.members()),
-            Ask::Join { .. } | Ask::Leave { .. } if self.has_epochs() => {
+            Ask::Join { .. } | Ask::Leave { .. } if self.has_epochs => {
                 ReplyBody::Rejected(crate::signing::words::NO_ROSTER.to_owned())
             }
             Ask::Join { replaces: Some(old), life, .. } if self.is_heard(now, life.node, old) => {
@@ -166,10 +166,5 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             }
         };
         self.reply(from, body, io);
-    }
-
-    /// Whether the group tolerates lying members. One node's word about the state is not enough then.
-    pub(super) fn has_epochs(&self) -> bool {
-        self.core.answer(diagnostics::EPOCH).is_some()
     }
 }

@@ -4,30 +4,64 @@ use super::machine::Core;
 use super::runtime::Io;
 use super::{Body, Driver};
 use crate::group::raft_member::{lines_of, role_of};
-use crate::service::Service;
+use crate::observer::Survey;
+use crate::observer::health::{DiskProbe, Health};
+use crate::service::{Service, size};
+use crate::wire::address_book;
+use crate::wire::diagnostics::Question;
 use crate::wire::protocol::{Member, ReplyBody, Status};
-use crate::wire::{address_book, diagnostics};
 use quorate::id::{Incarnation, NodeId, Slot};
-use quorate::time::Now;
+use quorate::time::{Instant, Now};
 
 /// What a node without a quorum says whose machine has nothing to add.
 const OLD_STATE: &str = "has no quorum: answers reads from an old state, and takes no changes";
 
 impl<S: Service, M: Core<S>> Driver<S, M> {
-    /// What the node says under one of the numbers in [`diagnostics`], or else its status.
-    pub(super) fn diagnose(&mut self, now: Now, number: u64, io: &impl Io) -> Body<S> {
-        let text = match number {
-            diagnostics::NUMBER => {
+    /// As [`Health::probe`].
+    pub(crate) fn probe(&mut self) -> &mut DiskProbe {
+        self.health.probe()
+    }
+
+    fn health(&mut self, now: Instant) -> &mut Health {
+        self.health.note(now, Some(self.core.replica().raft()), self.core.council_progress())
+    }
+
+    #[cold]
+    pub(super) fn follow_health(&mut self, now: Instant, io: &mut impl Io) {
+        self.health(now).look(now).into_iter().for_each(|it| io.log(&it.by(self.book.me().node)));
+    }
+
+    /// Adds this group to the figures of a node that has many.
+    pub(crate) fn survey(&self, now: Now, survey: &mut Survey) {
+        let replica = self.core.replica();
+        survey.log(replica.raft(), self.core.applied(), |slot| self.node(slot));
+        survey.most(replica.state().figures().into_iter().chain(size::figures(replica)));
+        survey.most(self.observer.clock_figures(now, replica));
+    }
+
+    /// What the node says to the question with this number, or else its status.
+    pub(super) fn diagnose(
+        &mut self,
+        now: Now,
+        question: Question,
+        number: u64,
+        io: &impl Io,
+    ) -> Body<S> {
+        let text = match question {
+            Question::Trouble => {
                 let clocks = self.observer.trouble(now, self.core.replica(), &self.book);
-                clocks.or_else(|| self.stall(now.mono))
+                clocks.or_else(|| self.health(now.mono).stall(now.mono))
             }
-            diagnostics::READY => Some(self.readiness(now).into_answer()),
-            diagnostics::FIGURES => Some(self.figures(now, io)),
-            diagnostics::UNUSED => self.observer.unused(),
-            diagnostics::DEGRADED if self.is_alone(now) => {
+            Question::Ready => {
+                let refusal = self.observer.refusal(now, self.core.replica(), &self.book);
+                Some(self.health(now.mono).readiness(now.mono, refusal).into_answer())
+            }
+            Question::Figures => Some(self.figures(now, io)),
+            Question::Unused => self.observer.unused(),
+            Question::Degraded if self.is_alone(now) => {
                 self.core.answer(number).or_else(|| Some(OLD_STATE.to_owned()))
             }
-            other => self.core.answer(other),
+            _ => self.core.answer(number),
         };
         text.map_or_else(|| ReplyBody::Status(self.status()), ReplyBody::Busy)
     }
@@ -43,8 +77,10 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         let rules = self.agreement.as_ref().zip(replica.state().rules_number());
         let state = state
             .chain(rules.into_iter().flat_map(|(it, rules)| it.standing(rules).figures(&node)));
-        let all = state.chain(self.observer.figures(now, replica, &self.book)).chain(io.figures());
-        lines_of(all)
+        // Those of a node with many groups take the place of the directory's own.
+        let (own, of_node) =
+            (state.chain(self.observer.figures(now, replica, &self.book)), io.figures());
+        lines_of(own.filter(|it| of_node.iter().all(|other| other.0 != it.0))) + &lines_of(of_node)
     }
 
     pub(super) fn members(&self) -> Vec<Member> {

@@ -1,7 +1,6 @@
 //! What a node does with the frames of its clients: it finds the group, or says why it cannot.
 
 use super::HybridClusterNode;
-use super::member::AnyMember;
 use super::port::Port;
 use super::replica::Replica;
 use crate::config::hybrid_cluster::CLERK;
@@ -15,7 +14,7 @@ use crate::server::handshake::cluster::welcome_client;
 use crate::server::io::ConnectionId;
 use crate::signing::Speaker;
 use crate::tls::Role;
-use crate::wire::diagnostics::{IDENTITY, WAITING};
+use crate::wire::diagnostics::{CENSUS, FIGURES, IDENTITY, WAITING};
 use crate::wire::frame::{self, Kind};
 use crate::wire::introduction::FirstFrame;
 use crate::wire::protocol::{Ask, Reply, ReplyBody, Request, Welcome};
@@ -59,13 +58,19 @@ impl HybridClusterNode {
         };
         let mut answer = match group {
             _ if number == IDENTITY => Some(self.identity(group).ok_or(frame::Error::Closed)?),
+            _ if number == CENSUS && role.is_some() => {
+                Some(ReplyBody::Busy(self.census(io.now.mono).to_string()))
+            }
             DIRECTORY => self.before_directory(io, body),
             _ => None,
         };
         if answer.is_none() {
             match self.started(io, group).and_then(Replica::member_mut) {
                 Some(member) => return member.request(io, (id, role), body),
-                None => answer = Some(self.elsewhere(group)),
+                None => {
+                    answer =
+                        self.status_elsewhere(group, body).or_else(|| Some(self.elsewhere(group)))
+                }
             }
         }
         answer
@@ -93,45 +98,15 @@ impl HybridClusterNode {
 
     /// Refuses a change of the directory, and prepares the node's figures for a question.
     fn before_directory(&mut self, io: &Io, body: &[u8]) -> Option<ReplyBody<(), ()>> {
-        match frame::decode::<Request<AmongCrashes, Query>>(body).map(|it| it.ask) {
-            Ok(Ask::Query(_) | Ask::Members) => None,
-            Ok(Ask::Status) => {
-                let figures = self.figures();
+        match frame::decode::<Request<AmongCrashes, Query>>(body) {
+            Ok(Request { number: FIGURES, ask: Ask::Status }) => {
+                let figures = self.figures(io);
                 self.groups.of_directory()?.member_mut()?.show(io, figures);
                 None
             }
+            Ok(Request { ask: Ask::Query(_) | Ask::Members | Ask::Status, .. }) => None,
             _ => Some(ReplyBody::Rejected(ONLY_SIGNED.to_owned())),
         }
-    }
-
-    fn figures(&self) -> Vec<(&'static str, u64)> {
-        let (directory, own) =
-            (&self.groups.directory, self.groups.iter().filter(|it| it.0 != DIRECTORY));
-        let count = |is_meant: fn(&dyn AnyMember) -> bool| {
-            own.clone().filter_map(|it| it.1.member()).filter(|it| is_meant(*it)).count()
-        };
-        let figures = [
-            ("groups", directory.groups.len()),
-            ("replicas", own.clone().count()),
-            ("groups_led", count(|it| it.raft().leads())),
-            (
-                "groups_without_leader",
-                own.clone().count() - count(|it| it.raft().leader().is_some()),
-            ),
-            ("groups_idle", count(|it| it.raft().is_quiesced())),
-            ("groups_moving", directory.groups.values().filter(|it| it.next.is_some()).count()),
-            ("groups_with_liar", count(|it| !it.standing().accused.is_empty())),
-            ("groups_unmerged", own.clone().filter(|it| it.1.standing().has_unmerged).count()),
-            (
-                "leads_directory",
-                self.groups.member(DIRECTORY).is_some_and(|it| it.raft().leads()).into(),
-            ),
-            ("replication_factor", self.config.replication_factor.into()),
-            ("nodes", self.nodes.len() + 1),
-            ("nodes_silent", self.liveness.silent.len()),
-            ("nodes_accused", self.out.accused.len()),
-        ];
-        figures.map(|(name, value)| (name, value as u64)).into()
     }
 
     /// The answer for a group whose member does not run here.

@@ -385,6 +385,7 @@ impl Groups {
             replica.member_mut().into_iter().for_each(|it| it.raise_rules(io.now, self.rules));
         }
         replica.turn(io, out, how)?;
+        out.observer.follow(io.now.mono, group, replica.member().map(AnyMember::raft));
         if replica.member().is_some_and(|it| it.needs_rules(self.rules)) {
             self.to_raise.insert(group);
         }

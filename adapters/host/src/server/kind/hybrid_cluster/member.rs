@@ -14,6 +14,7 @@ use crate::group::raft::driver::{self, Core as _};
 use crate::group::{Stopped, earlier};
 use crate::logging::{Level, Line};
 use crate::observer::health::DiskProbe;
+use crate::observer::{Survey, Totals};
 use crate::server::Io;
 use crate::server::io::ConnectionId;
 use crate::service::Service;
@@ -24,6 +25,7 @@ use crate::storage::hybrid_replica::Stored;
 use crate::tls::Role;
 use crate::wire::protocol::{Ask, Request};
 use crate::wire::report::Report;
+use crate::wire::transfer::Transfer;
 use crate::wire::{diagnostics, frame};
 use quorate::codec::Codec;
 use quorate::council::Work;
@@ -171,7 +173,11 @@ pub(super) trait AnyMember: Send {
     /// Lets it raise that number to one that all nodes know.
     fn raise_rules(&mut self, now: Now, to: RulesNumber);
     fn report(&mut self) -> Option<Report>;
-    fn show(&mut self, io: &Io, figures: Vec<(&'static str, u64)>);
+    fn show(&mut self, io: &Io, figures: Vec<(String, u64)>);
+    fn count_in(&mut self, totals: Arc<Totals>);
+    fn survey(&self, now: Now, survey: &mut Survey);
+    /// Hands its leadership over, if that member can take it at once.
+    fn transfer(&mut self, now: Now, to: Slot);
     fn probe(&mut self) -> &mut DiskProbe;
     fn raft(&self) -> &Raft;
     fn state(&self) -> &dyn Any;
@@ -452,9 +458,26 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
         self.served.member.node.report()
     }
 
-    fn show(&mut self, io: &Io, figures: Vec<(&'static str, u64)>) {
+    fn show(&mut self, io: &Io, figures: Vec<(String, u64)>) {
         (self.served.member.node.host.connections, self.served.member.node.host.of_node) =
             (io.connections.figures(), figures);
+    }
+
+    fn count_in(&mut self, totals: Arc<Totals>) {
+        self.served.member.node.driver.observer_mut().totals = Some(totals);
+    }
+
+    fn survey(&self, now: Now, survey: &mut Survey) {
+        let driver = &self.served.member.node.driver;
+        driver.survey(now, survey);
+        survey.sum(driver.core().alone.iter().flat_map(|it| it.figures()));
+    }
+
+    fn transfer(&mut self, now: Now, to: Slot) {
+        if !(self.is_busy() || self.raft().is_quiesced() && self.lagging.contains(to)) {
+            let node = &mut self.served.member.node;
+            node.driver.transfer(now, Transfer { to, has_begun: false }, &mut node.host);
+        }
     }
 
     fn probe(&mut self) -> &mut DiskProbe {

@@ -8,9 +8,11 @@ mod gate;
 mod groups;
 mod liveness;
 mod member;
+mod observing;
 mod outlet;
 mod port;
 mod replica;
+mod spreading;
 
 pub(in crate::server) use member::RecipeFor;
 pub use outlet::Liar;
@@ -58,6 +60,7 @@ pub(in crate::server) struct HybridClusterNode {
     nodes: Members,
     names: Names,
     liveness: Liveness,
+    spreading: spreading::Spreading,
     /// Asks whether the members of the directory have changed.
     searching: Option<Searching>,
     /// While the node is no member: the newest generation that it believes, and when the log says again that it waits.
@@ -113,6 +116,7 @@ impl HybridClusterNode {
             searching: join
                 .map(|it| Searching::every(newcomer::BETWEEN, now, file.clone(), search(it))),
             proof: None,
+            spreading: spreading::Spreading::default(),
             config,
             groups,
             out,
@@ -139,6 +143,7 @@ impl HybridClusterNode {
     ) -> Result<(), frame::Error> {
         match peer {
             Peer::Signed(from @ Speaker::Member(node), _) if self.port.knows(node) => {
+                self.spreading.hear(io.now.mono, node, id, self.liveness.silent.contains(node));
                 self.liveness.hear(io.now.mono, node);
                 for (group, carried, bytes) in items(body) {
                     let wanted = self
@@ -242,7 +247,17 @@ impl HybridClusterNode {
         if has_changed {
             self.groups.for_each(|_| {});
         }
+        if !self.must_stop {
+            self.spreading.turn(
+                io.now,
+                &mut self.groups,
+                self.liveness.silent.and(self.out.accused),
+            );
+        }
         self.groups.turn(io, &mut self.out, self.liveness.silent)?;
+        if io.now.mono >= self.out.observer.look_at {
+            self.observe(io);
+        }
         self.follow_nodes(io);
         self.liveness.reach(self.out.flush(io, pinged));
         self.out.replies.drain(..).for_each(|(group, reply)| self.port.reply(io, group, reply));
@@ -311,6 +326,7 @@ impl Node for HybridClusterNode {
     fn deadline(&self) -> Option<Instant> {
         let own = [self.liveness.deadline(), self.groups.deadline(self.out.journal.durable)];
         let times = own.into_iter().chain(self.searching.as_ref().and_then(Searching::deadline));
+        let times = times.chain(self.spreading.deadline().filter(|_| !self.must_stop));
         times.chain(self.has_news.then_some(Instant::ORIGIN)).min().map(|at| at.max(self.turn_at))
     }
 

@@ -3,17 +3,16 @@
 use crate::config::hybrid::Config;
 use crate::group::hybrid_cluster::directory::DIRECTORY;
 use crate::group::hybrid_cluster::wire::{self, Item};
-use crate::logging::{Level, Line};
+use crate::observer::ClusterObserver;
+use crate::server::Io;
 use crate::server::dialer::LinkId;
 use crate::server::io::{Bytes, Lane};
-use crate::server::{Io, Output};
 use crate::signing::Reply;
 use crate::sorted::SortedMap;
 use crate::start::hybrid_cluster::Own;
 use crate::storage::hybrid_replica::Journal;
 use crate::wire::frame::{self, Kind};
 use quorate::id::{GroupId, Members, Slot};
-use quorate::time::{Instant, Span};
 use std::sync::Arc;
 
 /// A frame takes no further item once it has so many bytes.
@@ -22,9 +21,6 @@ const FRAME: usize = 256 << 10;
 const BULK: usize = 4 << 20;
 /// While so many records wait for the disk, the messages of Raft count as lost.
 const RECORDS: u64 = 65_536;
-/// The log has so many lines about single groups in each `QUIET`. Hundreds of groups often have the same to say.
-const LINES: u32 = 10;
-const QUIET: Span = Span::secs(10);
 
 /// Replaces the bytes of each packet that a member with this configuration sends by any number of others: makes a lying node for
 /// demonstrations and tests.
@@ -39,8 +35,7 @@ pub(super) struct Outlet {
     frames: SortedMap<(Slot, bool), Vec<Vec<u8>>>,
     /// The nodes that are proved to lie.
     pub(super) accused: Members,
-    /// When the count of lines begins anew, and how many there were.
-    lines: (Instant, u32),
+    pub(super) observer: ClusterObserver,
 }
 
 impl Outlet {
@@ -53,7 +48,7 @@ impl Outlet {
             liar,
             frames,
             accused: Members::NONE,
-            lines: (Instant::ORIGIN, 0),
+            observer: ClusterObserver::default(),
         }
     }
 
@@ -111,30 +106,6 @@ impl Outlet {
         let is_new = !self.accused.contains(node);
         self.accused = self.accused.with(node);
         is_new
-    }
-
-    /// Logs all lines of the directory, and the first warnings of the other groups.
-    pub(super) fn log(&mut self, io: &mut Io, group: GroupId, mut line: Line) {
-        if group != DIRECTORY {
-            if line.level == Level::Info {
-                return;
-            }
-            if io.now.mono >= self.lines.0 {
-                self.lines = (io.now.mono.after(QUIET), 0);
-            }
-            self.lines.1 = self.lines.1.saturating_add(1);
-            if self.lines.1 == LINES + 1 {
-                io.warn(format!(
-                    "further lines about single groups are left out for {} s",
-                    QUIET.as_millis() / 1_000
-                ));
-            }
-            if self.lines.1 > LINES {
-                return;
-            }
-        }
-        line.text = format!("group {group}: {}", line.text);
-        io.outputs.push(Output::Log(line));
     }
 }
 

@@ -10,7 +10,7 @@ use crate::group::hybrid::{AllAccepted, Generation, MEMBERS_CHANGED, Search, Sta
 use crate::group::hybrid_cluster::site::Site;
 use crate::group::hybrid_cluster::wire::{Carried, Standing};
 use crate::group::{Stopped, earlier};
-use crate::server::{ConnectionId, Io};
+use crate::server::{ConnectionId, Io, Output};
 use crate::signing::words::Names;
 use crate::start::hybrid_cluster::Seat;
 use crate::start::lasting::Lasting as _;
@@ -213,7 +213,8 @@ impl Replica {
         let blank = site.and_then(|it| it.blank.as_deref());
         let seat =
             Seat { config: &config, generation: &generation, names: &names, voters, since, blank };
-        let member = self.recipe.recover((&mut out.own, &seat), (*stored, accepted), io.now)?;
+        let mut member = self.recipe.recover((&mut out.own, &seat), (*stored, accepted), io.now)?;
+        member.count_in(Arc::clone(&out.observer.totals));
         if known.is_none() {
             // So nodes that are added to the file later do not count as founders.
             self.store.record(&mut out.journal, generation.record());
@@ -430,7 +431,9 @@ impl Replica {
                     store.record(journal, record);
                     self.promised = if is_promise { journal.issued } else { self.promised };
                 }
-                Action::Line(line) => out.log(io, self.group, line),
+                Action::Line(line) => io
+                    .outputs
+                    .extend(out.observer.line(io.now.mono, self.group, line).map(Output::Log)),
                 // The events say the same.
                 Action::Told(_) => {}
                 Action::Accuse(by, evidence) => {

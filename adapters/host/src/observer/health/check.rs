@@ -1,11 +1,11 @@
-//! The driver's part in the [health](crate::observer::health) of a node: it notices writes that wait for long.
+//! The health check of a node that has a Raft log: it probes the disk, and notices writes that wait for long.
 
-use super::{Core, Driver, Io};
+use super::{DiskProbe, Readiness, STALL};
 use crate::logging::{Level, Line};
 use crate::observer::AGAIN;
-use crate::observer::health::{DiskProbe, Readiness, STALL};
-use crate::service::Service;
-use quorate::time::{Instant, Now, Span};
+use quorate::id::Index;
+use quorate::raft::Raft;
+use quorate::time::{Instant, Span};
 use std::path::PathBuf;
 
 /// How often the driver looks at what waits.
@@ -32,28 +32,27 @@ impl Progress {
 }
 
 /// What a driver knows about the health of its node.
-#[derive(Debug)]
-pub(super) struct Health {
+#[derive(Debug, Default)]
+pub(crate) struct Health {
     folder: PathBuf,
     /// `None` unless a server runs the probes.
     probe: Option<DiskProbe>,
-    pub(super) look_at: Instant,
+    pub(crate) look_at: Instant,
     durable: Progress,
     committed: Progress,
     council: Progress,
+    lacks_leader: bool,
     /// When the log next repeats that writes wait. `None` while none does.
     tell_at: Option<Instant>,
 }
 
 impl Health {
-    pub(super) fn new(folder: PathBuf) -> Self {
-        let [durable, committed, council] = Default::default();
-        let (probe, look_at, tell_at) = (None, Instant::ORIGIN, None);
-        Self { folder, probe, look_at, durable, committed, council, tell_at }
+    pub(crate) fn new(folder: PathBuf) -> Self {
+        Self { folder, ..Self::default() }
     }
 
     /// Which writes have waited for too long, and for what.
-    fn stall(&self, now: Instant) -> Option<String> {
+    pub(crate) fn stall(&self, now: Instant) -> Option<String> {
         let log = |secs| {
             let folder = self.folder.display();
             format!("the disk has not finished a write in {folder} for {secs} s; check the disk")
@@ -65,7 +64,7 @@ impl Health {
         };
         let council = |secs| {
             format!(
-                "the council has ordered none of the requests that wait for {secs} s; see `quorate council status`"
+                "the council has ordered none of the requests that wait for {secs} s; see `quorate status`"
             )
         };
         (self.durable.stalled(now).map(log))
@@ -73,51 +72,54 @@ impl Health {
             .or_else(|| self.committed.stalled(now).map(group))
             .or_else(|| self.council.stalled(now).map(council))
     }
-}
 
-impl<S: Service, M: Core<S>> Driver<S, M> {
-    /// The probe of the data folder. From the first call on, the driver wants one when it is asked whether its node is ready.
+    /// The probe of the data folder. From the first call on, the check wants one when it is asked whether its node is ready.
     pub(crate) fn probe(&mut self) -> &mut DiskProbe {
-        self.health.probe.get_or_insert_with(|| DiskProbe::new(self.health.folder.clone()))
+        self.probe.get_or_insert_with(|| DiskProbe::new(self.folder.clone()))
     }
 
-    /// Once a second: logs when writes begin and cease to wait.
-    #[cold]
-    pub(super) fn follow_health(&mut self, now: Instant, io: &mut impl Io) {
-        self.health.look_at = now.after(LOOK);
-        let line = match (self.stall(now), self.health.tell_at) {
-            (Some(why), at) if at.is_none_or(|at| now >= at) => {
-                self.health.tell_at = Some(now.after(AGAIN));
-                Line::new(Level::Warn, format!("this node is not ready: {why}")).because("stalled")
-            }
-            (None, Some(_)) if self.core.replica().raft().leader().is_some() => {
-                self.health.tell_at = None;
-                Line::new(Level::Info, "no write waits any more")
-            }
-            _ => return,
-        };
-        io.log(&line.by(self.book.me().node));
-    }
-
-    /// Which writes have waited for too long, and for what.
-    pub(super) fn stall(&mut self, now: Instant) -> Option<String> {
-        let (raft, health) = (self.core.replica().raft(), &mut self.health);
-        let (last, durable, commit) = (raft.log().last().index, raft.durable(), raft.commit());
-        health.durable.note(now, durable.number(), durable < last);
+    /// Notes how far the log has come, and what the council has ordered and has waiting. In a cluster these are the directory's.
+    pub(crate) fn note(
+        &mut self,
+        now: Instant,
+        raft: Option<&Raft>,
+        council: Option<(Index, usize)>,
+    ) -> &mut Self {
+        let positions = raft.map(|it| (it.log().last().index, it.durable(), it.commit()));
+        let (last, durable, commit) = positions.unwrap_or_default();
+        self.durable.note(now, durable.number(), durable < last);
         // A node without a leader says that instead.
-        let has_leader = raft.leader().is_some();
-        health.committed.note(now, commit.number(), has_leader && commit < last);
-        let (ordered, waiting) = self.core.council_progress().unwrap_or_default();
-        health.council.note(now, ordered.number(), waiting > 0);
-        health.stall(now)
+        self.lacks_leader = raft.is_some_and(|it| it.leader().is_none());
+        self.committed.note(now, commit.number(), !self.lacks_leader && commit < last);
+        let (ordered, waiting) = council.unwrap_or_default();
+        self.council.note(now, ordered.number(), waiting > 0);
+        self
     }
 
-    /// Whether the node can store, and whether what it has stored gets committed.
-    pub(super) fn readiness(&mut self, now: Now) -> Readiness {
-        let refusal = self.observer.refusal(now, self.core.replica(), &self.book);
-        match self.stall(now.mono).or(refusal) {
+    /// The line for the log, when writes begin and cease to wait. Ask at [`look_at`](Self::look_at).
+    pub(crate) fn look(&mut self, now: Instant) -> Option<Line> {
+        self.look_at = now.after(LOOK);
+        match (self.stall(now), self.tell_at) {
+            (Some(why), at) if at.is_none_or(|at| now >= at) => {
+                self.tell_at = Some(now.after(AGAIN));
+                Some(
+                    Line::new(Level::Warn, format!("this node is not ready: {why}"))
+                        .because("stalled"),
+                )
+            }
+            (None, Some(_)) if !self.lacks_leader => {
+                self.tell_at = None;
+                Some(Line::new(Level::Info, "no write waits any more"))
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether the node can store, and whether what it has stored gets committed. `clock` says why it refuses entries, if it does.
+    pub(crate) fn readiness(&mut self, now: Instant, clock: Option<String>) -> Readiness {
+        match self.stall(now).or(clock) {
             Some(why) => Readiness::NotReady(why),
-            None => self.health.probe.as_mut().map(|it| it.check(now.mono)).unwrap_or_default(),
+            None => self.probe.as_mut().map(|it| it.check(now)).unwrap_or_default(),
         }
     }
 }
