@@ -74,7 +74,7 @@ pub(crate) fn backup(file: &Path, group: &Group, signed: Option<(&Path, &Path)>)
     drop(waiting);
     let backup = match backup {
         Fetched::Group(it) => it,
-        Fetched::Cluster(line) => return show(&line),
+        Fetched::Cluster(line, is_whole) => return show(&line).and(is_whole),
     };
     let (node, bytes) = (backup.node, backup.state.len());
     let line = format!(
@@ -122,13 +122,7 @@ pub(crate) fn restore(
     signatures: &Signatures,
 ) -> Verdict {
     if let Some(new) = certified::File::load(config)? {
-        if accept_missing {
-            return Err(Failure::Usage(
-                "where nodes may lie, every group needs its backup; leave out --accept-missing"
-                    .to_owned(),
-            ));
-        }
-        return certified::restore(file, (config, &new), signatures);
+        return certified::restore(file, (config, &new), signatures, accept_missing);
     } else if signatures.trust.is_some() {
         return Err(Failure::Usage(
             "this node tolerates only crashes, so it checks no signatures; leave out --trust"

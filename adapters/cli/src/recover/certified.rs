@@ -1,6 +1,7 @@
 //! `quorate backup` and `quorate restore` where nodes may lie.
 
-use super::{read_backup, written};
+use super::cluster::{all_saved, refuse_missing};
+use super::{read_backup, refuse_for_clusters, written};
 use crate::arguments::{Group, Signatures};
 use crate::council::asking::{connect, failed, in_cluster};
 use crate::council::members::present;
@@ -9,6 +10,7 @@ use crate::serve::State;
 use crate::verdict::{Failure, Verdict};
 use quorate::id::GroupId;
 use quorate::lease::Custody;
+use quorate_host::__private::named;
 use quorate_host::clock::Clock;
 use quorate_host::config::{hybrid, hybrid_cluster};
 use quorate_host::group::hybrid_cluster::directory::DIRECTORY;
@@ -76,8 +78,8 @@ fn fetch(
 /// What has been fetched.
 pub(super) enum Fetched {
     Group(Backup),
-    /// The backups of a cluster are in their folder. This is the line that says so.
-    Cluster(String),
+    /// The backups of a cluster are in their folder. This is the line that says so, and whether all groups are there.
+    Cluster(String, Verdict),
 }
 
 pub(super) fn backup(
@@ -88,9 +90,7 @@ pub(super) fn backup(
     let (identity, timeout) = (options.identity.as_ref(), options.timeout);
     let cluster = in_cluster((file, options.number), identity, key, timeout)?;
     match (File::expect(file)?, cluster) {
-        (File::Cluster(config), Some(client)) => {
-            backup_cluster(into, config, (client, options)).map(Fetched::Cluster)
-        }
+        (File::Cluster(config), Some(client)) => backup_cluster(into, config, (client, options)),
         (
             File::Group(config) | File::Cluster(hybrid_cluster::Config { directory: config, .. }),
             _,
@@ -109,7 +109,7 @@ fn backup_cluster(
     into: &Path,
     config: hybrid_cluster::Config,
     (mut client, options): (Client, &Group),
-) -> Result<String, Failure> {
+) -> Result<Fetched, Failure> {
     if options.number != DIRECTORY.number() {
         let why = "only the directory proves who has signed a group, so such a cluster is saved as a whole; give --group 0 and a folder";
         return Err(Failure::Usage(why.to_owned()));
@@ -136,21 +136,18 @@ fn backup_cluster(
             trust(it).map(drop)
         })?;
     let trust = trust(&directory)?;
-    for group in trust.groups() {
-        save(
-            group,
-            &fetch((&mut client, options), (&trust.addresses(group), group), |it| {
-                trust.check::<State>(group, it)
-            })?,
-        )?;
-    }
-    // It comes last, so that no incomplete folder looks complete.
     save(DIRECTORY, &directory)?;
-    Ok(format!(
-        "{}: the directory and {} groups, each with its signatures",
-        into.display(),
-        trust.groups().len()
-    ))
+    let (mut count, mut missing) = (0, Vec::new());
+    for group in trust.groups() {
+        let check = |it: &Backup| trust.check::<State>(group, it);
+        match fetch((&mut client, options), (&trust.addresses(group), group), check) {
+            Ok(backup) => save(group, &backup).map(|()| count += 1)?,
+            Err(failure) => missing.push((group, failure)),
+        }
+    }
+    let line =
+        format!("{}: the directory and {count} groups, each with its signatures", into.display());
+    Ok(Fetched::Cluster(line, all_saved(&missing)))
 }
 
 /// Lets a node found a new group or cluster.
@@ -158,6 +155,7 @@ pub(super) fn restore(
     from: &Path,
     (file, new): (&Path, &File),
     Signatures { trust, at }: &Signatures,
+    accept_missing: bool,
 ) -> Verdict {
     let needed = "where nodes may lie, a backup counts only with its signatures; give --trust with the file of a former node, which has the keys";
     let former = File::expect(trust.as_ref().ok_or_else(|| Failure::Usage(needed.to_owned()))?)?;
@@ -166,6 +164,7 @@ pub(super) fn restore(
     let (position, what) =
         match (new, former) {
             (File::Group(new), File::Group(former)) => {
+                refuse_for_clusters(accept_missing, "--accept-missing")?;
                 let backup = read_backup(from)?;
                 let at = Trust::of_group(former).restore_group(new, &backup, state(), position)?;
                 (at, format!("group {} up to {}", backup.group, written(backup.last, backup.at)))
@@ -176,10 +175,13 @@ pub(super) fn restore(
                         .map_err(|error| format!("{}: {error}", file_of(from, group).display()))
                 };
                 let trust = Trust::of_cluster(former, &load(DIRECTORY).map_err(Failure::Usage)?)?;
-                (
-                    trust.restore_cluster(new, load, state, position)?,
-                    format!("{} groups", trust.groups().len()),
-                )
+                let mut missing = trust.groups();
+                missing.retain(|it| matches!(file_of(from, *it).try_exists(), Ok(false)));
+                let empty = named(missing.iter().copied());
+                refuse_missing(from, empty.clone(), accept_missing)?;
+                let empty = empty.map(|it| format!("; empty: {it}")).unwrap_or_default();
+                let what = format!("{} groups{empty}", trust.groups().len());
+                (trust.accept_missing(missing).restore_cluster(new, load, state, position)?, what)
             }
             _ => return Err(Failure::Usage(
                 "only one of --config and --trust has [groups]; restore into the same kind of node"

@@ -5,7 +5,7 @@ use crate::arguments::{Group, Recovery};
 use crate::groups;
 use crate::output::{Waiting, plain, show, tell};
 use crate::verdict::{Failure, Verdict};
-use quorate::id::NodeId;
+use quorate::id::{GroupId, NodeId};
 use quorate_host::__private::named;
 use quorate_host::clock::Clock;
 use quorate_host::config::{self, cluster::Config};
@@ -16,6 +16,7 @@ use quorate_host::storage::backup::inventory::Inventory;
 use quorate_host::wire::diagnostics::{FIGURES, IDENTITY, REMOVED};
 use quorate_std::Client;
 use quorate_std::ask::Asker;
+use std::fmt::Display;
 use std::path::Path;
 use std::time::Duration;
 
@@ -50,6 +51,11 @@ pub(super) fn backup(into: &Path, cluster: &Group) -> Verdict {
     }
     drop(waiting);
     show(&format!("backups written to {}: {count}", into.display()))?;
+    all_saved(&missing)
+}
+
+/// Fails with the names of the groups that a backup lacks, each of which comes with its reason.
+pub(super) fn all_saved(missing: &[(GroupId, impl Display)]) -> Verdict {
     match missing.first().zip(named(missing.iter().map(|it| it.0))) {
         Some(((first, why), all)) => {
             Err(Failure::Refused(format!("{all} could not be saved; group {first}: {why}")))
@@ -103,13 +109,17 @@ pub(super) fn restore(from: &Path, node: Node<'_>, asker: &Asker, accept_missing
         remains
     };
     describe(&remains)?;
-    if let Some(missing) = named(remains.missing()).filter(|_| !accept_missing) {
-        return Err(Failure::Refused(format!(
+    refuse_missing(from, named(remains.missing()), accept_missing)?;
+    begin(remains, node)
+}
+
+pub(super) fn refuse_missing(from: &Path, missing: Option<String>, is_accepted: bool) -> Verdict {
+    missing.filter(|_| !is_accepted).map_or(Ok(()), |missing| {
+        Err(Failure::Refused(format!(
             "{} has no backup of {missing}; add these backups, {OR_EMPTY}",
             from.display()
-        )));
-    }
-    begin(remains, node)
+        )))
+    })
 }
 
 /// Begins a new cluster with what a node still has, or only shows or saves that.

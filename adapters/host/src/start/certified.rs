@@ -15,7 +15,7 @@ use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory, Node, Respon
 use crate::group::hybrid_cluster::site::Site;
 use crate::service::Service;
 use crate::service::application::{Application, Hosted};
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::backup::{self, Backup, empty_replica, replica_of};
 use crate::storage::platform::{Os, Platform as _};
 use quorate::codec::Codec;
@@ -82,13 +82,15 @@ impl Position {
 pub struct Trust {
     file: hybrid::Config,
     cluster: Option<(hybrid_cluster::Config, Directory, Backup)>,
+    /// The groups that a restore begins empty.
+    missing: SortedSet<GroupId>,
 }
 
 impl Trust {
     /// For the group of a node with this file.
     #[must_use]
     pub const fn of_group(file: hybrid::Config) -> Self {
-        Self { file, cluster: None }
+        Self { file, cluster: None, missing: SortedSet::new() }
     }
 
     /// For the cluster of a node with this file. The backup of its directory says who has each other group.
@@ -99,7 +101,14 @@ impl Trust {
         let backup = checked::<Directory>(directory, Signers::From(&file.directory))
             .map_err(|why| about(DIRECTORY, &why))?;
         let state = replica(&file.directory, &backup, Directory::default())?.state().clone();
-        Ok(Self { file: file.directory.clone(), cluster: Some((file, state, backup)) })
+        let of_directory = Self::of_group(file.directory.clone());
+        Ok(Self { cluster: Some((file, state, backup)), ..of_directory })
+    }
+
+    /// Lets the restore of a cluster begin these groups empty, and load no backup of them. Every founder must name the same.
+    #[must_use]
+    pub fn accept_missing(self, groups: impl IntoIterator<Item = GroupId>) -> Self {
+        Self { missing: groups.into_iter().collect(), ..self }
     }
 
     /// The groups of which a restore needs a backup, without the directory.
@@ -191,18 +200,24 @@ impl Trust {
         self.check_founder(file)?;
         let at = at.for_founders(file)?;
         let (mut directory, mut all) = (directory_of(new, former)?, SortedMap::new());
-        for founders in LEAST..=NODES {
+        let blank = |founders| {
             let mut state = state();
             state.set_rules_number(super::hybrid_cluster::rules());
             let mut empty = empty_replica(&file.node, state).map_err(refusal)?;
             empty.assume_applied(replica(file, of_directory, Directory::default())?.applied());
-            let blank = first(empty, (at, Members::first(founders)), |_| ())?;
-            directory.blanks.insert(founders as u8, blank.snapshot);
+            first(empty, (at, founders), |_| ())
+        };
+        for founders in LEAST..=NODES {
+            directory.blanks.insert(founders as u8, blank(Members::first(founders))?.snapshot);
         }
         for (group, placement) in &directory.groups {
-            // A node checks the groups of the others too, so that all founders succeed or none.
-            let backup = self.checked::<S>(*group, &load(*group).map_err(Refusal)?)?;
-            let first = first(replica(file, &backup, state())?, (at, placement.members), |_| ())?;
+            let first = if self.missing.contains(group) {
+                blank(placement.members)?
+            } else {
+                // A node checks the groups of the others too, so that all founders succeed or none.
+                let backup = self.checked::<S>(*group, &load(*group).map_err(Refusal)?)?;
+                first(replica(file, &backup, state())?, (at, placement.members), |_| ())?
+            };
             all.extend(placement.slot_of(file.council.me).map(|_| (*group, first)));
         }
         let first = first(

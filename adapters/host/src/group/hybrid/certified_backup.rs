@@ -7,13 +7,17 @@ use super::Generation;
 use super::generation::{End, trusted_in};
 use crate::config::hybrid::Config;
 use crate::service::Service;
+use crate::signing::PublicKey;
 use crate::storage::backup::Backup;
 use crate::wire::generation::group_of;
 use quorate::codec::Codec;
 use quorate::id::{GroupId, Members};
+use quorate::quorum;
 use serde::{Deserialize, Serialize};
 
 const CERTIFIED: &str = "certified ";
+const CHANGED: &str =
+    "is not certified by its signatures: it was changed, or a node has lied; use another backup";
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Proof {
@@ -58,25 +62,50 @@ pub(crate) fn checked<S: Service<Command: Codec>>(
         Some(_) if backup.group != group => return Err(format!("is of group {}, and not of group {group}", backup.group)),
         Some(_) => {}
     }
-    let snapshot = || {
+    let read = || {
         let (rest, length) = backup.state.split_last_chunk()?;
         let (snapshot, proof) =
             rest.split_at_checked(rest.len().checked_sub(u32::from_le_bytes(*length) as usize)?)?;
         let Proof { generation, signed } = postcard::from_bytes(proof).ok()?;
-        let generation = Generation::from_bytes(&generation)?;
-        let council = group_of(GroupId::new(group), generation.number());
-        let (keys, liars) = match signers {
-            Signers::From(_) if generation.number() > 0 => {
-                trusted_in(&generation.proved::<S>(file, None)?.config::<S>(file).ok()?)
-            }
-            _ => trusted_in(file),
-        };
-        let is_certified = signed.is_signed_by(council, &keys, liars)
-            && signed.rules::<S>(Members::first(4))?.charter().certifies(snapshot);
+        signed.rules::<S>(Members::first(4))?.charter().certifies(snapshot).then_some(())?;
         let (from, settings) =
             ((group, backup.node), (backup.replication_factor, backup.election_timeout_ms));
-        is_certified
-            .then(|| Backup::from_state(S::KIND.to_owned(), from, settings, snapshot.to_vec()))?
+        let plain = Backup::from_state(S::KIND.to_owned(), from, settings, snapshot.to_vec())?;
+        Some((plain, Generation::from_bytes(&generation)?, signed))
     };
-    snapshot().ok_or_else(|| "is not certified by the members in the file: it was changed, a node has lied, or the file is that of another group".to_owned())
+    let (plain, generation, signed) = read().ok_or(CHANGED)?;
+    let council = group_of(GroupId::new(group), generation.number());
+    let vouches = |members: &Config| {
+        let (keys, liars) = trusted_in(members);
+        signed.is_signed_by(council, &keys, liars)
+    };
+    let later = match signers {
+        Signers::From(_) if generation.number() > 0 => generation.proved::<S>(file, None),
+        _ => None,
+    };
+    if vouches(later.and_then(|it| it.config::<S>(file).ok()).as_ref().unwrap_or(file)) {
+        return Ok(plain);
+    }
+    let own = Vec::from_iter(signed.members.iter().map(|it| it.1));
+    Err(match signers {
+        _ if !signed.is_signed_by(council, &own, quorum::liars(own.len())) => CHANGED.to_owned(),
+        Signers::From(_) => of_other_members(&own, file),
+        Signers::Only(_) => "is signed by other members than the directory lists, so it may be older or newer than a move of the group; \
+            use a backup that was taken with these members".to_owned(),
+    })
+}
+
+/// Why a backup with valid signatures of these members is refused. Only the operator may trust a removed member, whose key may have leaked.
+fn of_other_members(keys: &[PublicKey], file: &Config) -> String {
+    let (ids, tables) = (file.ids(), || file.council.members.iter().chain(&file.removed));
+    let name = |key: &PublicKey| {
+        let table = tables().find(|it| it.key.parse().ok() == Some(*key));
+        let id = table.and_then(|it| ids.get(usize::from(it.slot)));
+        id.map_or_else(|| format!("the unknown key {key}"), |it| format!("node {it}"))
+    };
+    format!(
+        "is signed by other members than the file has: {}. It may be older than a change of the members, and removed ones count no more. \
+         If these were the members, and their keys have stayed secret, give --trust a file that has only them as its members",
+        Vec::from_iter(keys.iter().map(name)).join(", ")
+    )
 }

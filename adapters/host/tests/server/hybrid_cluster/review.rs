@@ -158,6 +158,27 @@ fn a_backup_that_passes_the_check_can_be_restored() {
     }
 }
 
+#[test]
+fn an_older_backup_needs_a_file_of_its_time_and_is_not_called_forged() {
+    let mut rig = Rig::with_groups(4, 4, 1);
+    let older = backup(&mut rig, DIRECTORY);
+    let refusal = |file: &str, backup: &Backup| {
+        let file = Config::parse("node.toml", file, Path::new("/memory")).unwrap().unwrap();
+        Trust::of_cluster(file, backup).err().map(|it| it.to_string())
+    };
+    assert_eq!(refusal(&rig::file(5, 2..=5, 4), &older), None, "enough signers are left");
+    let removed = (1..=3).fold(rig::file(7, 1..=7, 4), |file, id| {
+        file.replace(&format!("]]\nid = {id}\n"), &format!("]]\nid = {id}\nremoved = true\n"))
+    });
+    for (file, named) in [(&removed, "node 1, node 2"), (&rig::file(7, 4..=7, 4), "unknown key")] {
+        let why = refusal(file, &older).unwrap();
+        assert!(why.contains(named) && why.contains("older") && !why.contains("lied"), "{why}");
+    }
+    let mut forged = older;
+    forged.state[0] ^= 1;
+    assert!(refusal(&removed, &forged).unwrap().contains("it was changed"));
+}
+
 /// Gives a computer what a restore has written into this folder.
 fn copy_restored(from: &Path, to: &Computer) {
     let restored = Path::new("data/council/restored");
@@ -173,11 +194,12 @@ fn copy_restored(from: &Path, to: &Computer) {
     }
 }
 
-/// The former cluster may have created these groups after its backup. Node 15 founds some of them, and has restored nothing.
+/// The former cluster may have created these groups after its backup, which lacks group 2. Node 15 founds some of them, and has restored nothing.
 #[test]
 fn a_group_that_is_created_after_a_restore_repeats_no_token() {
-    let mut former = Rig::with_groups(4, 4, 1);
+    let mut former = Rig::with_groups(4, 4, 2);
     let trust = Trust::of_cluster(former.config(1), &backup(&mut former, DIRECTORY)).unwrap();
+    let trust = trust.accept_missing([group(2)]);
     let (saved, mut rig) = (backup(&mut former, group(1)), Rig::empty(14, 4));
     rig.first = 11;
     rig.world.pass(10_000);
@@ -195,13 +217,13 @@ fn a_group_that_is_created_after_a_restore_repeats_no_token() {
     }
     rig.add(15).unwrap();
     assert_eq!(
-        rig.operate(15, |it| it.create(group(2), group(4))),
+        rig.operate(15, |it| it.create(group(3), group(5))),
         Ok(3),
         "{:?}",
         rig.world[11].log
     );
-    assert!(rig.replicas_on(15, 4) > 1);
-    for number in 2..=4 {
+    assert!(rig.replicas_on(15, 5) > 1);
+    for number in 2..=5 {
         let granted = rig.critical(ANN, group(number), acquire(ANN, Span::secs(3_600)));
         let Ok(Extended::First(custody::Response::Lease(lease::Response::Granted {
             token, ..
@@ -212,5 +234,5 @@ fn a_group_that_is_created_after_a_restore_repeats_no_token() {
         assert!(Some(token.index().number()) > at, "{token:?}");
     }
     (11..=15).for_each(|id| rig.restart(id));
-    (2..=4).for_each(|number| assert!(!rig.acquires(BOB, number)));
+    (2..=5).for_each(|number| assert!(!rig.acquires(BOB, number)));
 }
