@@ -4,6 +4,7 @@
 mod certified;
 mod cluster;
 pub(crate) mod one_group;
+mod refound;
 mod saved;
 
 use crate::arguments::{Group, Recovery, Signatures};

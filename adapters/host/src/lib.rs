@@ -125,8 +125,10 @@ pub mod __private {
         WAITING, asked_in, file_lacks, forced, hear, ids, replacing, suits,
     };
     pub use crate::client::multiplex::{Multiplexer, Pending, Sharing};
+    pub use crate::client::refounding::{Exchange, Refounded, refound};
     pub use crate::client::signed::batch::Batch;
     pub use crate::client::waiting::{COMMANDS, CommandWindow, time_left};
+    pub use crate::group::cluster::anew::replica_in;
     pub use crate::group::running::{Prospect, check, named};
     pub use crate::server::builder::joining_through;
     pub use crate::storage::unmerged::on_platform::merge_commands;

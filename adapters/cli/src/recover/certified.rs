@@ -21,6 +21,8 @@ use quorate_std::council::client::Client;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+const SILENT: &str = "it gave no certified state in time; start its nodes, or raise --timeout";
+
 /// The file of a node that may lie.
 pub(super) enum File {
     Group(hybrid::Config),
@@ -142,7 +144,8 @@ fn backup_cluster(
         let check = |it: &Backup| trust.check::<State>(group, it);
         match fetch((&mut client, options), (&trust.addresses(group), group), check) {
             Ok(backup) => save(group, &backup).map(|()| count += 1)?,
-            Err(failure) => missing.push((group, failure)),
+            Err(Failure::NoAnswer(_)) => missing.push((group, SILENT.to_owned())),
+            Err(failure) => missing.push((group, failure.to_string())),
         }
     }
     let line =

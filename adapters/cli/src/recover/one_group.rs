@@ -51,6 +51,5 @@ pub(crate) fn run(command: &OneGroup) -> Verdict {
         return Err(Failure::Usage("restore the whole cluster with `quorate restore`".to_owned()));
     }
     // Without a key, the cluster tolerates only crashes.
-    drop((group, stopped, backup));
-    Err(Failure::Usage("restore the whole cluster with `quorate restore`".to_owned()))
+    super::refound::run(&lost.nodes, (group, backup.as_ref()), &stopped)
 }

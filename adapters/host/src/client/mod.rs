@@ -15,6 +15,7 @@ pub mod lease;
 pub mod links;
 pub mod members;
 pub(crate) mod multiplex;
+pub(crate) mod refounding;
 pub mod session;
 pub mod signed;
 pub(crate) mod waiting;

@@ -191,9 +191,6 @@ impl Remains {
             .former
             .take()
             .map_or_else(|| folder::check_empty(data).map(|()| 0), |it| Ok(it.0))?;
-        if let Some(other) = self.backups().find(|it| it.kind != S::KIND) {
-            return Err(Error::OtherKind { found: other.kind.clone(), wanted: S::KIND });
-        }
         let all =
             Vec::from_iter(self.backups.keys().copied().chain(self.missing().map(GroupId::number)));
         if all.len() > MOST || all.iter().any(|it| !(1..=HIGHEST).contains(it)) {
@@ -205,7 +202,7 @@ impl Remains {
         let (time, identity) =
             ((Index::new(now.wall.map(Wall::as_micros).ok_or(Error::Clock)?), now), Os.random());
         let factor = self.replication_factor(config);
-        let first = |it: &Backup| anew::group(GroupId::new(it.group), &it.state, state(), time);
+        let first = |it: &Backup| anew::group(it, state(), time);
         let mut tasks = self.backups().map(first).collect::<Result<Vec<_>, _>>()?;
         tasks.push(anew::remember(&self.others));
         // No replica of the new cluster has such an epoch, so the node offers these changes to their groups.

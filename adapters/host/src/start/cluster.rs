@@ -13,6 +13,7 @@ use crate::group::cluster::driver::Driver;
 use crate::group::cluster::floors::Floors;
 use crate::group::cluster::hints;
 use crate::group::cluster::known::{Known, Life};
+use crate::group::cluster::refounding::Refounding;
 use crate::group::cluster::rules::Raising;
 use crate::group::cluster::state::State;
 use crate::group::cluster::view::{Stored, View};
@@ -122,6 +123,7 @@ pub(crate) fn open_in<S: Service, P: Platform>(
         let others = opened.driver.view.others();
         opened.driver.floors = Some(Floors::new(data.clone(), opened.life.run.number, &others));
     }
+    opened.driver.refounding = Refounding::recover(&opened.asides, opened.driver.floors.is_some());
     if is_copy || config.accept_copy {
         opened.driver.view.mark_copy(opened.life.run.number);
     }

@@ -65,6 +65,9 @@ pub(crate) const TRANSFER: u64 = u64::MAX - 2_000;
 /// reads the answer.
 pub const IDENTITY: u64 = u64::MAX - 1_101;
 
+/// The number of the requests that [refound a group](crate::group::cluster::refounding) of a cluster.
+pub(crate) const REFOUND: u64 = u64::MAX - 3_000;
+
 /// The number of the request for a [backup](crate::storage::backup). The further parts have the numbers below it.
 pub const BACKUP: u64 = u64::MAX - 10_000;
 

@@ -36,6 +36,7 @@ mod procedures;
 mod promises;
 mod queues;
 mod read_lease;
+mod refounding;
 mod regions;
 mod renewal;
 mod replacements;

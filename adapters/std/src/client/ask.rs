@@ -93,6 +93,21 @@ impl Asker {
         exchange(address, group, timeout, request, self.identity()).map(diagnostics::named_in)
     }
 
+    /// Sends the frame of a request to one node.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    #[doc(hidden)]
+    pub fn exchange(
+        &self,
+        address: &str,
+        group: GroupId,
+        timeout: Duration,
+        frame: Vec<u8>,
+    ) -> Result<ReplyBody<(), ()>, Failure> {
+        exchange(address, group, timeout, Ok(frame), self.identity())
+    }
+
     /// Whether something accepts connections at this address, whatever it answers.
     #[must_use]
     pub fn accepts(&self, address: &str, timeout: Duration) -> bool {

@@ -118,6 +118,11 @@ impl Agreement {
         Self { most, ..self }
     }
 
+    /// Forgets all answers and decrees, because the slots have other owners now.
+    pub(crate) fn renumber(&mut self, me: Slot) {
+        *self = Self { most: self.most, rules: self.rules, ..Self::new(me, self.policy) };
+    }
+
     /// Says that the programs of all members know this number, and that no higher one is wanted. So no silent member holds it back.
     pub(crate) const fn allow(&mut self, most: RulesNumber) {
         (self.most, self.policy) = (most, Policy::Force);

@@ -89,6 +89,11 @@ impl<S: Service> DegradedGroups<S> {
         self.schedule(group, Some(Instant::ORIGIN));
     }
 
+    /// Whether a record with this key is not durable yet.
+    pub(super) fn is_writing(&self, key: Key) -> bool {
+        self.writing.iter().any(|it| it.0 == key)
+    }
+
     fn schedule(&mut self, group: GroupId, at: Option<Instant>) {
         if let Some((_, due)) = self.groups.get_mut(&group) {
             std::mem::replace(due, at).inspect(|before| _ = self.due.remove(&(*before, group)));

@@ -50,7 +50,7 @@ fn config() -> replica::Config {
 }
 
 /// A snapshot with its bytes, and the record of a log that begins there.
-type Beginning = ((Snapshot, Vec<u8>), Vec<u8>);
+pub(super) type Beginning = ((Snapshot, Vec<u8>), Vec<u8>);
 
 /// What the log of a group with these founders begins with that continues this replica from the position `at`.
 fn beginning<T: StateMachine, S: Service>(
@@ -84,13 +84,18 @@ fn first_records<T: StateMachine, S: Service>(
     wrap: impl Fn(&T::Response) -> Option<ResponseOf<S>>,
     (at, now): (Index, Now),
 ) -> Result<Task, Error> {
-    // A clock that is behind would give fencing tokens a second time.
+    check_clock(&replica, at, now)?;
+    let (snapshot, record) = beginning::<T, S>(replica, wrap, (at, Members::first(1)))?;
+    Ok(Task::Rewrite(group, Some(snapshot), record))
+}
+
+/// A clock that is behind would give fencing tokens a second time.
+fn check_clock<T: StateMachine>(replica: &Replica<T>, at: Index, now: Now) -> Result<(), Error> {
     let behind = replica.clock().ahead_by(now).unwrap_or_default();
     if at <= replica.applied().entry.index || behind > hlc::Config::default().max_offset {
         return Err(Error::Clock);
     }
-    let (snapshot, record) = beginning::<T, S>(replica, wrap, (at, Members::first(1)))?;
-    Ok(Task::Rewrite(group, Some(snapshot), record))
+    Ok(())
 }
 
 /// Completes the log of a founder of a group that was created in such a cluster: it begins at `at` with the `empty` state. All founders
@@ -115,17 +120,50 @@ pub(super) fn found<S: Service>(
     Ok(())
 }
 
-/// The first records of a group that begins with the state in a backup. `empty` is the state of a new group.
+/// A replica with the state in a backup, which is only read. `empty` is the state of a new group.
+///
+/// # Errors
+/// [`Error`], if it has no such state.
+pub fn replica_in<S: Service>(backup: &Backup, empty: S) -> Result<Replica<S>, Error> {
+    if backup.kind != S::KIND {
+        return Err(Error::OtherKind { found: backup.kind.clone(), wanted: S::KIND });
+    }
+    let snapshot = base_of(&backup.state).map_err(|_| Error::State)?.snapshot;
+    Replica::recover(config(), empty, Some((snapshot, &backup.state))).map_err(|_| Error::State)
+}
+
+/// The first records of a group that begins with the state in a backup.
 pub(crate) fn group<S: Service>(
-    group: GroupId,
-    backup: &[u8],
+    backup: &Backup,
     empty: S,
     time: (Index, Now),
 ) -> Result<Task, Error> {
-    let snapshot = base_of(backup).map_err(|_| Error::State)?.snapshot;
-    let replica =
-        Replica::recover(config(), empty, Some((snapshot, backup))).map_err(|_| Error::State)?;
-    first_records::<_, S>((group, replica), |it| Some(OneOf::Service(it.clone())), time)
+    let group = (GroupId::new(backup.group), replica_in(backup, empty)?);
+    first_records::<_, S>(group, |it| Some(OneOf::Service(it.clone())), time)
+}
+
+/// The same for a group that is [refounded](super::refounding), with its first position, which must be `above` this one. Its terms begin at
+/// the time in seconds, because floors and `quorate recover --into` compare its logs with those of former replicas.
+pub(super) fn refounded<S: Service>(
+    backup: &Backup,
+    empty: S,
+    above: Index,
+    now: Now,
+) -> Result<(Index, Beginning), Error> {
+    let mut replica = replica_in(backup, empty)?;
+    let at = now
+        .wall
+        .map(|it| Index::new(it.as_micros()))
+        .filter(|it| *it > above)
+        .ok_or(Error::Clock)?;
+    check_clock(&replica, at, now)?;
+    let mut applied = replica.applied();
+    applied.entry.term = applied.entry.term.max(Term::new(at.number() / 1_000_000));
+    replica.assume_applied(applied);
+    Ok((
+        at,
+        beginning::<S, S>(replica, |it| Some(OneOf::Service(it.clone())), (at, Members::first(1)))?,
+    ))
 }
 
 /// What stands for the backup of a database that ends at this position.

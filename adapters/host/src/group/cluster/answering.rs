@@ -40,6 +40,12 @@ impl<S: Service> Driver<S> {
         if let Some((number, body)) = self.repeated(group, &request) {
             return reply::<S>(group, (connection, number), body, io);
         }
+        if self.view.lacks_placements()
+            && group != DIRECTORY
+            && matches!(request.ask, Ask::Submit(_) | Ask::Query(_))
+        {
+            return Self::refuse(group, connection, request.number, io);
+        }
         let (now, age) = (self.now, self.age_for(group, &request));
         let Some(mut member) = self.member(group, io) else {
             return self.queue_request(group, connection, request, io);

@@ -8,6 +8,7 @@ pub use crate::config::cluster::REPLACEMENTS;
 
 use super::map::Map;
 use super::map::change::{Change, Master};
+use super::refounding::{self, protocol::Origin};
 use crate::config::cluster::NODES;
 use crate::service::Service;
 use crate::sorted::SortedSet;
@@ -147,7 +148,7 @@ impl Directory {
                 .filter(|it| *it != DIRECTORY)
                 .collect(),
             removed: removed.iter().copied().take(REMOVED).collect(),
-            rules: super::rules::HIGHEST,
+            rules: super::rules::OF_GROUPS,
             master: Some(Box::new(master)),
             ..Self::default()
         }
@@ -159,6 +160,15 @@ impl Directory {
 
     pub(super) fn map(&self) -> Option<&Map> {
         self.master.as_ref().map(|it| &it.map)
+    }
+
+    /// Whether its log may have a change that refounds a group.
+    pub(super) const fn refounds(&self) -> bool {
+        self.rules.number() >= refounding::RULES
+    }
+
+    pub(super) fn origin(&self, group: GroupId) -> Option<Origin> {
+        self.master.as_ref()?.origins.get(&group).copied()
     }
 
     fn change(&mut self, mut changes: Vec<Change>) {
@@ -344,8 +354,11 @@ impl StateMachine for Directory {
         self.rules.encode_at_end(sink)?;
         if self.rules.number() >= super::map::RULES {
             self.founded_after.encode(sink)?;
-            return sink
-                .put(&postcard::to_stdvec(&(&self.master, &self.parts)).map_err(|_| NoRoom)?);
+            sink.put(&postcard::to_stdvec(&(&self.master, &self.parts)).map_err(|_| NoRoom)?)?;
+            let Some(master) = self.master.as_ref().filter(|_| self.refounds()) else {
+                return Ok(());
+            };
+            return sink.put(&postcard::to_stdvec(&master.origins).map_err(|_| NoRoom)?);
         }
         // Empty below rules 5, so an older program reads the same bytes as before.
         if self.founded_after.is_empty() { Ok(()) } else { self.founded_after.encode(sink) }
@@ -359,10 +372,14 @@ impl StateMachine for Directory {
         let has_founders = rules.number() >= PRESENT_FOUNDERS && !rest.is_empty();
         let founded_after: BTreeMap<u64, u32> =
             if has_founders { Codec::decode(&mut rest)? } else { BTreeMap::new() };
-        let ((master, parts), rest) = match rules.number() >= super::map::RULES {
-            true => postcard::take_from_bytes(rest).map_err(|_| Malformed)?,
-            false => (Default::default(), rest),
-        };
+        let ((mut master, parts), mut rest): ((Option<Box<Master>>, _), _) =
+            match rules.number() >= super::map::RULES {
+                true => postcard::take_from_bytes(rest).map_err(|_| Malformed)?,
+                false => (Default::default(), rest),
+            };
+        if let Some(it) = master.as_mut().filter(|_| rules.number() >= refounding::RULES) {
+            (it.origins, rest) = postcard::take_from_bytes(rest).map_err(|_| Malformed)?;
+        }
         let is_too_long = groups.len().max(founded_after.len()) > MOST
             || removed.len() > REMOVED
             || replaced.len() > REPLACEMENTS;

@@ -85,7 +85,7 @@ impl<S: Service> Driver<S> {
     }
 
     fn take_leftover(&mut self, from: NodeId, message: Message, io: &mut impl Io) -> Option<()> {
-        let merges = self.alone.merges.as_ref()?;
+        let merges = self.alone.merges.as_ref().filter(|_| !self.view.lacks_placements())?;
         match message {
             Message::Offer(key) => {
                 let state = seen(&self.node, key.0).filter(|it| it.present.leads)?.present.state;

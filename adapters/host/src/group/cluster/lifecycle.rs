@@ -5,6 +5,7 @@ use super::Io;
 use super::clients::{Body, reply};
 use super::directory::{DIRECTORY, Directory};
 use super::driver::{Driver, Group};
+use super::settings::snapshot_of;
 use super::state::State;
 use crate::logging::{Level, Line};
 use crate::service::Service;
@@ -14,8 +15,7 @@ use crate::storage::store::OpenError;
 use crate::wire::protocol::ReplyBody;
 use quorate::id::{GroupId, Members, Slot};
 use quorate::node::Input;
-use quorate::raft::{Message, Snapshot, Write};
-use quorate::replica::{self, Header, Replica};
+use quorate::replica;
 
 /// A record without writes: the length of an empty list.
 const NO_WRITES: [u8; 1] = [0];
@@ -119,14 +119,8 @@ impl<S: Service> Driver<S> {
         };
         let Some(replica) = self.node.group(group) else { return };
         it.is_stale = false;
-        let mut image = replica.image();
-        let snapshot = image.next().and_then(|write| match write {
-            Write::Rebase { base, .. } => Some(base.snapshot),
-            _ => None,
-        });
-        let snapshot = snapshot.map(|it| (it, snapshot_bytes(replica, it)));
         let record = self.settings.first_record(image_of(replica), replica.raft().config().voters);
-        io.disk(Task::Rewrite(group, snapshot, record));
+        io.disk(Task::Rewrite(group, snapshot_of(replica), record));
     }
 
     /// Hands the leadership of each group to the first member that can take it.
@@ -149,14 +143,4 @@ impl<S: Service> Driver<S> {
             }
         }
     }
-}
-
-/// The bytes of the snapshot at the log start of a replica.
-fn snapshot_bytes<S: Service>(replica: &Replica<State<S>>, snapshot: Snapshot) -> Vec<u8> {
-    let Snapshot { boundary, size, digest } = snapshot;
-    let term = replica.raft().term();
-    // The replica gives them out as the content of a message.
-    let message =
-        Message::Chunk { term, boundary, digest, size, offset: 0, length: size, round: 0 };
-    replica.chunk_of(&Header { message, early: false, bare: false }).to_vec()
 }

@@ -39,6 +39,7 @@ mod observing;
 mod planner;
 mod preconditions;
 mod queues;
+pub(crate) mod refounding;
 pub(crate) mod refusals;
 mod report;
 mod routing;

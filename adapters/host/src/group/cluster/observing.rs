@@ -9,11 +9,9 @@ use crate::observer::Survey;
 use crate::observer::health::Health;
 use crate::service::{Service, size};
 use crate::wire::census::{Census, Presence};
-use quorate::StateMachine as _;
-use quorate::id::{GroupId, NodeId, Slot};
+use quorate::id::{GroupId, NodeId};
 use quorate::raft::Raft;
 use quorate::replica::Replica;
-use quorate::rules::RulesNumber;
 
 impl<S: Service> Driver<S> {
     fn raft(&self, group: GroupId) -> Option<&Raft> {
@@ -106,18 +104,7 @@ impl<S: Service> Driver<S> {
             DIRECTORY => [self.figures_of_node(survey), io.figures()].concat(),
             _ => survey.figures(),
         };
-        let node = |slot: Slot| {
-            self.settings.slots().find(|it| it.0 == slot).map_or(0, |it| it.1.number())
-        };
-        let of_map = self
-            .view
-            .membership()
-            .filter(|_| group == DIRECTORY)
-            .and(RulesNumber::new(super::map::RULES));
-        let rules = of_map.or_else(|| self.node.group(group)?.state().rules_number());
-        figures.extend(
-            rules.into_iter().flat_map(|it| self.raising.agreement.standing(it).figures(&node)),
-        );
+        figures.extend(self.rules_figures(group));
         figures
     }
 

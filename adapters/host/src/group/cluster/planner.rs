@@ -76,6 +76,7 @@ impl<S: Service> Driver<S> {
         let Some((directory, map)) = self.directory().and_then(|it| Some((it, it.map()?))) else {
             return;
         };
+        changes.retain(|it| directory.refounds() || !matches!(it, Change::Refound { .. }));
         // A group that is founded on nodes which have just died would never have a quorum.
         let is_founding = directory.count() >= map.groups.len();
         let silent =

@@ -124,8 +124,8 @@ impl<S: Service> Driver<S> {
         }))
         .err()?;
         Some(ReplyBody::Rejected(format!(
-            "without the data of node {node}, {why}; start the other nodes with their data first. If that is lost too, save what is left \
-             with `quorate recover --into FOLDER`, or give these groups up with --force"
+            "without the data of node {node}, {why}; start the other nodes with their data first. If that is lost too, use \
+             `quorate group recover` or `quorate group restore`, or give these groups up with --force"
         )))
     }
 

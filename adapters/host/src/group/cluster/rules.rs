@@ -19,9 +19,8 @@ use quorate::replica;
 use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Span};
 
-/// The highest number of such a cluster, because later rules change nothing in it. For a higher one the nodes of the map must agree, and
-/// the map must have the number.
-pub(super) const HIGHEST: RulesNumber =
+/// The highest number to which a cluster raises its groups. Later rules change only the directory, so only its replicas know of them.
+pub(super) const OF_GROUPS: RulesNumber =
     RulesNumber::new(super::map::RULES).expect("this program knows them");
 
 /// How many groups a node raises at once, and the pause before the next ones. Each raise wakes a group that may be idle.
@@ -34,14 +33,16 @@ pub(crate) struct Raising {
     /// The groups that this node may lead and whose number may be lower than that of the directory.
     behind: SortedSet<GroupId>,
     next_at: Instant,
+    /// What the agreement has last been told: the version of the membership, and whether this node has a replica of the directory.
+    basis: Option<(u64, bool)>,
 }
 
 impl Raising {
     /// A host that makes its own handshakes cannot follow a map, so it agrees only to the rules before.
     pub(crate) fn new(me: Slot, policy: Policy, is_server: bool) -> Self {
         let most = RulesNumber::new(super::map::RULES - 1).filter(|_| !is_server);
-        let agreement = Agreement::new(me, policy).up_to(most.unwrap_or(HIGHEST));
-        Self { agreement, behind: SortedSet::new(), next_at: Instant::ORIGIN }
+        let agreement = Agreement::new(me, policy).up_to(most.unwrap_or(RulesNumber::NEWEST));
+        Self { agreement, behind: SortedSet::new(), next_at: Instant::ORIGIN, basis: None }
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
@@ -55,15 +56,45 @@ impl Raising {
     }
 }
 
-/// The number of the cluster. A node with a map may have no replica of the directory, or one that is still receiving its log.
+/// The number that the groups should have. A node with a map may have no replica of the directory, or one that is still receiving its log.
 pub(super) fn of_cluster<S: Service>(node: &Node<State<S>>, view: &View) -> Option<RulesNumber> {
-    view.membership().and(Some(HIGHEST)).or_else(|| node.group(DIRECTORY)?.state().rules_number())
+    let of_directory = || Some(node.group(DIRECTORY)?.state().rules_number()?.min(OF_GROUPS));
+    view.membership().and(Some(OF_GROUPS)).or_else(of_directory)
 }
 
 impl<S: Service> Driver<S> {
+    /// The nodes that must agree, each with its slot in the agreement.
+    fn agreeing(&self) -> Vec<(Slot, NodeId)> {
+        match self.view.membership() {
+            Some(it) => (0..).map(Slot::new).zip(it.present().map(|it| it.0)).collect(),
+            None => self.settings.slots().collect(),
+        }
+    }
+
+    fn agrees_as(&self, node: NodeId) -> Option<Slot> {
+        self.agreeing().into_iter().find(|it| it.1 == node).map(|it| it.0)
+    }
+
+    /// The number of a group, as far as this node knows it.
+    fn rules_of(&self, group: GroupId) -> Option<RulesNumber> {
+        let own = self.node.group(group).and_then(|it| it.state().rules_number());
+        own.max(of_cluster(&self.node, &self.view).filter(|_| group == DIRECTORY))
+    }
+
+    /// The figures about the rules number of a group.
+    pub(super) fn rules_figures(&self, group: GroupId) -> Vec<(String, u64)> {
+        let (all, mut agreement) = (self.agreeing(), self.raising.agreement.clone());
+        if self.view.membership().is_some() && (group != DIRECTORY || self.directory().is_none()) {
+            agreement = Agreement::new(Slot::new(0), Policy::Raise).up_to(OF_GROUPS);
+        }
+        let node = |slot| all.iter().find(|it| it.0 == slot).map_or(0, |it| it.1.number());
+        self.rules_of(group).map(|it| agreement.standing(it).figures(&node)).unwrap_or_default()
+    }
+
     /// Handles another node's message about the rules number.
-    pub(super) fn hear_rules(&mut self, (slot, from): (Slot, NodeId), bytes: &[u8]) {
+    pub(super) fn hear_rules(&mut self, from: NodeId, bytes: &[u8]) {
         let Some(message) = Message::from_bytes(bytes) else { return };
+        let Some(slot) = self.agrees_as(from) else { return };
         let answer = self.raising.agreement.hear(self.now.mono, slot, message, &|_, _| true);
         answer.into_iter().for_each(|it| self.send_rules(|to| to == from, it));
     }
@@ -77,7 +108,16 @@ impl<S: Service> Driver<S> {
     /// Takes the steps that are due.
     pub(super) fn follow_rules(&mut self, io: &mut impl Io) {
         let Some(rules) = of_cluster(&self.node, &self.view) else { return };
-        if !self.raising.agreement.is_settled(rules) {
+        let of_directory =
+            self.directory().and_then(Directory::rules_number).map(|it| it.max(rules));
+        let basis = self.view.membership().map(|it| (it.version, of_directory.is_some()));
+        if std::mem::replace(&mut self.raising.basis, basis) != basis
+            && let Some(me) = self.agrees_as(self.view.me)
+        {
+            self.raising.agreement.renumber(me);
+            self.raising.behind.extend(self.groups.keys());
+        }
+        if let Some(rules) = of_directory.filter(|it| !self.raising.agreement.is_settled(*it)) {
             self.agree(rules, io);
         }
         if self.raising.behind.is_empty() || self.now.mono < self.raising.next_at {
@@ -101,7 +141,7 @@ impl<S: Service> Driver<S> {
 
     /// Agrees with the other nodes on the number of the directory, which has this one.
     fn agree(&mut self, rules: RulesNumber, io: &mut impl Io) {
-        let members: Members = self.settings.slots().map(|it| it.0).collect();
+        let members: Members = self.agreeing().into_iter().map(|it| it.0).collect();
         let quorum = (members.len() / 2).saturating_add(1);
         let timeout = self.settings.election_timeout;
         let group = Group { rules, members, voters: members, quorum, timeout };

@@ -6,6 +6,7 @@ use super::map::placement::Placement;
 use super::state::{CommandOf, State};
 use super::{anew, owners, slots};
 use crate::service::{Service, rules};
+use crate::storage::files::image_of;
 use crate::storage::shared_log::Image;
 use crate::storage::store::OpenError;
 use crate::wire::protocol::LogWrite;
@@ -13,7 +14,8 @@ use quorate::id::{GroupId, Index, Members, NodeId, Slot};
 use quorate::limits::Limits;
 use quorate::membership::roster;
 use quorate::node::Node;
-use quorate::replica::{self, Replica};
+use quorate::raft::{Message, Snapshot, Write};
+use quorate::replica::{self, Header, Replica};
 use quorate::rng::Rng;
 use quorate::time::{Now, Span, Wall};
 use quorate::{hlc, raft};
@@ -134,6 +136,18 @@ impl<S: Service> Settings<S> {
             .map_err(|refused| OpenError::Groups(refused.to_string()))
     }
 
+    /// A second replica with the same log, which must take no step.
+    pub(super) fn twin(
+        &self,
+        group: GroupId,
+        of: &Replica<State<S>>,
+    ) -> Result<Replica<State<S>>, OpenError> {
+        let image =
+            Image { snapshot: snapshot_of(of), records: vec![image_of(of)], ..Image::default() };
+        let it = of.raft().config();
+        self.recover(group, image, |_| (it.me, it.voters, it.since, it.boot))
+    }
+
     /// `member` takes the founders that the log names. It returns the slot, the founders, `since` and `boot` for Raft.
     fn recover(
         &self,
@@ -192,4 +206,14 @@ impl<S: Service> Settings<S> {
             && replica.state().service().is_some_and(|it| it.frozen().is_some());
         Ok(if freezes { replica.freezing() } else { replica }.with_reserve())
     }
+}
+
+/// The snapshot at the log start of a replica, with its bytes.
+pub(super) fn snapshot_of<S: Service>(replica: &Replica<State<S>>) -> Option<(Snapshot, Vec<u8>)> {
+    let Write::Rebase { base, .. } = replica.image().next()? else { return None };
+    let (Snapshot { boundary, size, digest }, term) = (base.snapshot, replica.raft().term());
+    // The replica gives them out as the content of a message.
+    let message =
+        Message::Chunk { term, boundary, digest, size, offset: 0, length: size, round: 0 };
+    Some((base.snapshot, replica.chunk_of(&Header { message, early: false, bare: false }).to_vec()))
 }

@@ -105,6 +105,11 @@ impl View {
         self.map().map_or(0, |it| it.version)
     }
 
+    /// Whether a handshake has shown that there are newer placements. Any replica of this node may be that of a former group then.
+    pub(super) fn lacks_placements(&self) -> bool {
+        self.map().is_some_and(|it| it.version < it.membership.version)
+    }
+
     pub(crate) fn record(&self, node: NodeId) -> Option<&Record> {
         self.membership()?.nodes.get(&node)
     }

@@ -8,6 +8,7 @@ use crate::group::cluster::admission::Admission;
 use crate::group::cluster::directory::DIRECTORY;
 use crate::group::cluster::driver::{self, Driver};
 use crate::group::cluster::known::{Life, REPLACED};
+use crate::group::cluster::refounding::protocol::{Asked, Said};
 use crate::group::cluster::state::{OneOf, RequestOf};
 use crate::group::cluster::view::Gone;
 use crate::group::cluster::wire::{Item, NODES, batch_of, request_in};
@@ -148,6 +149,22 @@ impl<S: Service> ClusterNode<S> {
                 self.events.extend(takes_part.then_some(driver::Event::Node(from, life, batch)));
             }
             Peer::Client(role) => {
+                if let Some(asked) = Asked::read(group, body) {
+                    let role = role.max(io.connections.guest(id).role(group));
+                    let effects = &mut Effects(io, &mut self.nodes);
+                    if role < Some(Role::Administer) {
+                        Said::send(
+                            Err(Role::Administer.is_missing_in(group)),
+                            id.number(),
+                            effects,
+                        );
+                    } else if takes_part {
+                        self.events.push(driver::Event::Refound(id.number(), asked));
+                    } else {
+                        Said::send(Ok(Said::Again), id.number(), effects);
+                    }
+                    return Ok(());
+                }
                 let Ok(request) = request_in::<S>(group, body) else {
                     return io.refuse_unreadable::<S>((id, group), body);
                 };

@@ -4,6 +4,7 @@ use super::{Driver, Event};
 use crate::group::cluster::Io;
 use crate::group::cluster::known::Life;
 use crate::group::cluster::queues::Arrived;
+use crate::group::cluster::refounding::protocol::Said;
 use crate::group::cluster::wire::{Item, NODES};
 use crate::group::raft::driver::BESIDE;
 use crate::service::Service;
@@ -22,13 +23,16 @@ impl<S: Service> Driver<S> {
             Event::Node(from, life, batch) => {
                 let incarnation = life.start();
                 self.hear_start(from, incarnation);
+                if self.view.lacks_placements() {
+                    self.hear_version(from, self.view.version() + 1);
+                }
                 for item in batch {
                     match item {
                         Item::Detector(message) => {
                             self.step(Input::Detector { from, message }, io);
                         }
                         Item::Group(NODES, message) => {
-                            self.hear_rules((life.slot, from), &message.chunk);
+                            self.hear_rules(from, &message.chunk);
                             self.hear_ends((from, incarnation), &message.chunk);
                             self.hear_clock(from, &message.chunk);
                             self.hear_map(from, &message.chunk, io);
@@ -83,6 +87,7 @@ impl<S: Service> Driver<S> {
                     self.rewrite(group, io);
                 }
             }
+            Event::Refound(connection, it) => Said::send(self.refound(it.0, io), connection, io),
             Event::HandOver => self.hand_over(io),
             Event::Asides(count) => self.stored_asides(count),
         }

@@ -26,6 +26,8 @@ use super::known::Life;
 use super::liveness::Liveness;
 use super::planner::Planner;
 use super::queues::{Backlog, Queues};
+use super::refounding::Refounding;
+use super::refounding::protocol::Asked;
 use super::rules::Raising;
 use super::settings::Settings;
 use super::spreading::Spreading;
@@ -66,6 +68,9 @@ pub enum Event<S: Service> {
     /// So many more records beside the groups are durable.
     #[doc(hidden)]
     Asides(usize),
+    /// The operator wants a lost group founded again, on this connection.
+    #[doc(hidden)]
+    Refound(u64, Asked),
 }
 
 /// What the host keeps of a group.
@@ -159,6 +164,7 @@ pub struct Driver<S: Service> {
     pub(super) exchange: Exchange,
     pub(super) liveness: Liveness,
     pub(crate) planner: Planner,
+    pub(crate) refounding: Refounding,
     pub(super) alone: DegradedGroups<S>,
     /// Whether the failure detector has found a node down in this turn.
     has_lost_node: bool,
@@ -186,6 +192,7 @@ impl<S: Service> Driver<S> {
             exchange: Exchange::default(),
             liveness: Liveness::new(view.me, life.start(), settings.election_timeout),
             planner: Planner::default(),
+            refounding: Refounding::default(),
             view,
             node,
             settings,
@@ -275,6 +282,7 @@ impl<S: Service> Driver<S> {
         }
         self.follow_alone(io);
         self.follow_directory(io);
+        self.follow_refounding(io);
         self.follow_floors(io);
         self.change_members(io);
         self.follow_rules(io);

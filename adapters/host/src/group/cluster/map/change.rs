@@ -5,8 +5,9 @@ use super::Map;
 use super::membership::{Description, MOST, Membership, Record};
 use super::placement::{Arrival, Course, Placement};
 use crate::group::cluster::directory::DIRECTORY;
+use crate::group::cluster::refounding::protocol::Origin;
 use crate::group::cluster::{owners, slots};
-use crate::sorted::SortedSet;
+use crate::sorted::{SortedMap, SortedSet};
 use quorate::id::{GroupId, Incarnation, Index, Members, NodeId, Slot};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -42,6 +43,13 @@ pub(crate) enum Change {
     Arrive(GroupId, Arrival),
     /// Founds a group in a cluster that has [begun anew](crate::group::cluster::anew). Its log begins with this entry.
     FoundAt(GroupId, Vec<NodeId>, Index),
+    /// [Refounds](crate::group::cluster::refounding) a group, if it still has this epoch. It needs rules 7.
+    Refound {
+        group: GroupId,
+        epoch: u64,
+        founder: (NodeId, Incarnation),
+        origin: Origin,
+    },
 }
 
 /// A node with an empty data folder wants to take part.
@@ -62,6 +70,9 @@ pub(crate) struct Master {
     pub(crate) map: Map,
     /// The nodes that have left, each with its last slot, the oldest first. Failure detectors ignore a node whose slot has fallen.
     former: VecDeque<(NodeId, Slot)>,
+    /// That of each group that was refounded. A snapshot has them at its end, from rules 7 on.
+    #[serde(skip)]
+    pub(crate) origins: SortedMap<GroupId, Origin>,
 }
 
 impl Master {
@@ -88,7 +99,11 @@ impl Master {
         };
         let (membership, groups) =
             (Membership { version: 1, ..membership }, founders.map(place).collect());
-        Self { map: Map { membership, version: 1, groups, removal: 0 }, former: VecDeque::new() }
+        Self {
+            map: Map { membership, version: 1, groups, removal: 0 },
+            former: VecDeque::new(),
+            origins: SortedMap::new(),
+        }
     }
 
     /// The first map of a cluster that begins anew on this node. The log of each group begins with the entry `at`.
@@ -100,7 +115,11 @@ impl Master {
     ) -> Self {
         let it = Placement::new([(Slot::new(0), node)].into_iter(), FIRST_EPOCH).beginning_at(at);
         let groups = groups.map(|group| (group, it.clone())).collect();
-        Self { map: Map { membership, version: 1, groups, removal: 0 }, former: VecDeque::new() }
+        Self {
+            map: Map { membership, version: 1, groups, removal: 0 },
+            former: VecDeque::new(),
+            origins: SortedMap::new(),
+        }
     }
 
     /// Makes changes, which share one version. `groups` are those that exist.
@@ -147,6 +166,7 @@ impl Master {
     }
 
     pub(crate) fn remove(&mut self, groups: &[GroupId]) {
+        groups.iter().for_each(|it| _ = self.origins.remove(it));
         self.in_version(|it, version| {
             let has_changed =
                 groups.iter().filter_map(|group| it.map.groups.remove(group)).count() > 0;
@@ -258,6 +278,15 @@ impl Master {
             Change::Home(group, node) => {
                 let it = groups.get_mut(&group).filter(|it| it.on(node, membership).is_some())?;
                 (it.home, it.changed) = (node, version);
+                Some(())
+            }
+            Change::Refound { group, epoch, founder: (node, incarnation), origin } => {
+                membership.lists(node, incarnation)?;
+                *groups.get_mut(&group).filter(|it| it.epoch == epoch)? =
+                    Placement::refounded(node, version, origin.at);
+                // So its first handshake tells a returning node that its placements are outdated.
+                membership.version = version;
+                self.origins.insert(group, origin);
                 Some(())
             }
             Change::Arrive(group, arrival) => groups.get_mut(&group)?.arrive(arrival, version),

@@ -102,6 +102,22 @@ impl Placement {
         Self { free_since: at, ..self }
     }
 
+    /// That of a group which this node [refounds](crate::group::cluster::refounding). Only the node's first state says who votes.
+    pub(super) fn refounded(node: NodeId, epoch: u64, at: Index) -> Self {
+        let alone = Self::new([(Slot::new(0), node)].into_iter(), epoch).beginning_at(at);
+        Self { founders: Members::NONE, ..alone }
+    }
+
+    /// Whether this node has the replica that [`refounded`](Self::refounded) has given it.
+    pub(crate) fn is_refounded_by(&self, node: NodeId, at: Index) -> bool {
+        self.members.iter().any(|it| (it.slot, it.node, it.since) == (Slot::new(0), node, at))
+    }
+
+    /// An entry that the group's log has reached.
+    pub(crate) const fn reached(&self) -> Index {
+        self.free_since
+    }
+
     /// The replicas that are not lost.
     pub(crate) fn existing<'a>(
         &'a self,

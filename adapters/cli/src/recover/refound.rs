@@ -1,0 +1,101 @@
+//! `quorate group restore` and `quorate group recover` in a cluster that tolerates only crashes.
+
+use super::{ONE, state, written};
+use crate::groups::Nodes;
+use crate::output::{Waiting, plain, readable, show};
+use crate::verdict::{Failure, Verdict};
+use quorate::id::{GroupId, NodeId};
+use quorate::time::Wall;
+use quorate_host::__private::{Exchange, refound, replica_in};
+use quorate_host::client::session;
+use quorate_host::clock::{Clock, random};
+use quorate_host::disk::folder::StateLimits;
+use quorate_host::group::cluster::directory::DIRECTORY;
+use quorate_host::storage::backup::Backup;
+use quorate_host::wire::protocol::ReplyBody;
+use quorate_std::ask::Asker;
+use std::time::{Duration, Instant};
+
+const PAUSE: Duration = Duration::from_millis(50);
+
+struct Connections {
+    asker: Asker,
+    timeout: Duration,
+    began: Instant,
+}
+
+impl Exchange for Connections {
+    fn ask(
+        &mut self,
+        address: &str,
+        frame: Vec<u8>,
+        is_patient: bool,
+    ) -> Result<ReplyBody<(), ()>, session::Failure> {
+        self.asker.exchange(address, DIRECTORY, if is_patient { self.timeout } else { ONE }, frame)
+    }
+
+    fn pause(&mut self) -> Result<(), Duration> {
+        (self.began.elapsed() < self.timeout).then(|| std::thread::sleep(PAUSE)).ok_or(self.timeout)
+    }
+
+    fn extend(&mut self) {
+        self.began = Instant::now();
+    }
+}
+
+pub(super) fn run(
+    nodes: &Nodes,
+    (group, backup): (GroupId, Option<&Backup>),
+    stopped: &[NodeId],
+) -> Verdict {
+    let (asker, waiting) =
+        (Asker::new(nodes.identity.clone()), Waiting::show("waiting for the group to begin anew"));
+    let mut connections = Connections { asker, timeout: nodes.timeout, began: Instant::now() };
+    let done = refound(&mut connections, (&nodes.addresses, random()), (group, backup), stopped);
+    drop(waiting);
+    let done = done.map_err(|failure| match failure {
+        session::Failure::Unknown { within } => Failure::NoAnswer(format!(
+            "group {group} is not ready after {}; repeat this command, which changes no group that has a quorum",
+            readable(within)
+        )),
+        other => other.into(),
+    })?;
+    if done.state.is_none() {
+        let now = Clock::default().now().wall.map_or(0, Wall::as_micros);
+        let age = readable(Duration::from_micros(now.saturating_sub(done.at.number())));
+        show(&format!(
+            "nothing was changed: the same command has begun group {group} anew {age} ago, and it has a quorum"
+        ))?;
+    }
+    if let Some(first) = done.state.as_ref().or(backup) {
+        show(&format!(
+            "group {group} has begun anew with the state of node {} up to {}",
+            first.node,
+            written(first.last, first.at)
+        ))?;
+        show_leases(first)?;
+    }
+    show(&format!(
+        "lost: everything that the group acknowledged after its first state was written; a holder may still use a lease that was granted or \
+         renewed since then until it runs out, while the group grants it again. New fencing tokens are above {}",
+        done.at
+    ))?;
+    show(
+        "the group now gets its other replicas. A stopped node drops its former one when it returns; start it only where it reaches the \
+         cluster, or remove it: quorate leave ID --group 0",
+    )
+}
+
+/// Names the leases in a state, also those that have run out by it: the lost entries may have renewed them.
+fn show_leases(backup: &Backup) -> Verdict {
+    let Ok(replica) = replica_in(backup, state(StateLimits::default())) else { return Ok(()) };
+    replica.state().first().list("", None).try_for_each(|(scope, it)| {
+        show(&format!(
+            "may still be held: {} by {} with token {}, for {} after its last renewal",
+            plain(scope.as_str()),
+            plain(it.holder.as_str()),
+            it.token.index(),
+            readable(Duration::from_micros(it.duration.as_micros()))
+        ))
+    })
+}

@@ -1,0 +1,159 @@
+//! One group of a cluster is restored or recovered, while the others serve.
+
+use crate::harness::peers::{acquire, open_and};
+use crate::harness::{Computer, Elsewhere, Of, Placed, World};
+use quorate::id::{GroupId, NodeId};
+use quorate::lease::Response;
+use quorate_host::__private::{Exchange, Refounded, refound};
+use quorate_host::client::backup::Download;
+use quorate_host::client::session::Failure;
+use quorate_host::group::cluster::directory::DIRECTORY;
+use quorate_host::server::Builder;
+use quorate_host::service::{lease, rules::Policy};
+use quorate_host::storage::backup::Backup;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::protocol::{Reply, ReplyBody};
+use std::time::Duration;
+
+const FIVE: Of = Of::Placed(Placed::of(5));
+const ONE: GroupId = GroupId::new(1);
+
+/// The connections of a command that is killed after so many requests.
+struct Line<'a>(&'a mut World, usize);
+
+impl Exchange for Line<'_> {
+    fn ask(&mut self, to: &str, frame: Vec<u8>, _: bool) -> Result<ReplyBody<(), ()>, Failure> {
+        let silence = || Failure::Unknown { within: Duration::ZERO };
+        self.1 = self.1.checked_sub(1).ok_or_else(silence)?;
+        let id = self.0.live().into_iter().find(|it| to.ends_with(&format!(":700{it}")));
+        let end = self.0.client(7_000 + u16::from(id.ok_or_else(silence)?));
+        end.put(&frame);
+        self.0.pass(2);
+        Ok(end.take::<Reply<(), ()>>(Kind::Reply, DIRECTORY).body)
+    }
+
+    fn pause(&mut self) -> Result<(), Duration> {
+        (self.1 > 0).then(|| self.0.pass(50)).ok_or(Duration::ZERO)
+    }
+}
+
+fn run_for(
+    world: &mut World,
+    requests: usize,
+    backup: Option<&Backup>,
+    stopped: &[u8],
+) -> Result<Refounded, String> {
+    let (nodes, random) = ([format!("127.0.0.1:700{}", world.live()[0])], world.millis() << 16);
+    let stopped = Vec::from_iter(stopped.iter().map(|it| NodeId::new((*it).into())));
+    refound(&mut Line(world, requests), (&nodes, random), (ONE, backup), &stopped)
+        .map_err(|it| it.to_string())
+}
+
+fn run(world: &mut World, backup: Option<&Backup>, stopped: &[u8]) -> Result<Refounded, String> {
+    run_for(world, 1_000, backup, stopped)
+}
+
+/// The token, if the lease with this number was free.
+#[track_caller]
+fn grant(world: &mut World, number: u64) -> Option<u64> {
+    let Response::Granted { token, .. } = world.acquire_in(1, number).unwrap() else { return None };
+    Some(token.index().number())
+}
+
+fn holders(world: &World) -> Vec<u8> {
+    world.live().into_iter().filter(|it| world[*it].server.raft_in(ONE).is_some()).collect()
+}
+
+/// A group with the leases 7 and 8, its nodes, and a backup that lacks the second lease.
+fn cluster() -> (World, Vec<u8>, Backup) {
+    let mut world = World::running(FIVE);
+    world.create(1, 1);
+    grant(&mut world, 7).unwrap();
+    let (all, mut download) = (holders(&world), Download::default());
+    let end = world.client(7_000 + u16::from(all[0]));
+    end.put(&download.request(ONE).unwrap());
+    world.pass(100);
+    let Reply { body, .. } = end.take(Kind::Reply, ONE);
+    grant(&mut world, 8).unwrap();
+    (world, all, download.hear(body).ok().flatten().unwrap())
+}
+
+#[test]
+fn a_group_is_recovered_only_if_it_is_lost_and_its_dead_nodes_can_leave_then() {
+    let (mut world, all, mut backup) = cluster();
+    world.crash(all[1]);
+    assert!(run(&mut world, None, &all[1..]).unwrap_err().contains("has a quorum"));
+    world.crash(all[2]);
+    let advice = format!("--stopped {},{}", all[1], all[2]);
+    assert!(run(&mut world, None, &all[2..]).unwrap_err().contains(&advice));
+    assert!(run(&mut world, None, &all).unwrap_err().contains("still runs"));
+    backup.kind = "shop".to_owned();
+    assert!(run(&mut world, Some(&backup), &all[1..]).unwrap_err().contains("shop"));
+    backup.group = 2;
+    assert!(run(&mut world, Some(&backup), &all[1..]).unwrap_err().contains("of group 2"));
+
+    let done = run(&mut world, None, &all[1..]).unwrap();
+    assert_eq!([7, 8].map(|it| grant(&mut world, it)), [None; 2]);
+    assert!(grant(&mut world, 9) > Some(done.at.number()));
+    let again = run(&mut world, None, &all[1..]).unwrap();
+    assert!(again.at == done.at && again.state.is_none() && done.state.is_some());
+    for id in &all[1..] {
+        assert_eq!(world.dismiss(*id), Some(ReplyBody::Leaving));
+        world.pass(3_000);
+    }
+    assert_eq!((world.figure_of(all[0], "nodes"), holders(&world).len()), (3, 3));
+    assert_eq!(grant(&mut world, 9), None);
+}
+
+#[test]
+fn a_former_majority_that_returns_grants_nothing() {
+    let (mut world, all, backup) = cluster();
+    let former = grant(&mut world, 9);
+    let lost = Vec::from_iter(all[1..].iter().map(|id| (*id, world.crash(*id))));
+    let at = run(&mut world, Some(&backup), &all[1..]).unwrap().at;
+    assert!(grant(&mut world, 7).is_none() && grant(&mut world, 8) > former);
+    lost.into_iter().for_each(|(id, computer)| world.start(FIVE, id, computer));
+    world.settle();
+    for (number, id) in (100..140).zip(all[1..].iter().cycle()) {
+        let end = world.client(7_000 + u16::from(*id));
+        end.put(&open_and(ONE, number, acquire(number)).concat());
+        world.pass(50);
+        while let Some(it) = end.frame() {
+            let Reply::<_, ()> { body, .. } = frame::value_of(&it, Kind::Reply, ONE).unwrap();
+            assert!(
+                !matches!(body, ReplyBody::Done(Response::Granted { token, .. }) if token.index() < at)
+            );
+        }
+    }
+    let is_new = |id| world[id].server.raft_in(ONE).unwrap().log().start().index >= at;
+    assert_eq!(Vec::from_iter(holders(&world).into_iter().map(is_new)), [true; 3]);
+}
+
+/// The first command restores and the second one recovers, so the state shows which has won.
+#[test]
+fn a_command_and_a_power_cut_at_any_moment_leave_one_whole_state() {
+    for requests in 5..12 {
+        let (mut world, all, backup) = cluster();
+        all[1..].iter().for_each(|id| drop(world.crash(*id)));
+        world.pass(2_000);
+        drop(run_for(&mut world, requests, Some(&backup), &all[1..]));
+        world.restart(FIVE, all[0]);
+        world.pass(2_000);
+        let second = run(&mut world, None, &all[1..]);
+        assert!(second.as_ref().err().is_none_or(|it| it.contains("has a quorum")), "{second:?}");
+        world.pass(1_000);
+        let are_held = [7, 8].map(|it| grant(&mut world, it).is_none());
+        assert_eq!(are_held, [true, second.is_ok()], "after {requests} requests");
+    }
+}
+
+#[test]
+fn a_node_that_keeps_the_rules_holds_it_back() {
+    let mut world = World::of(FIVE, 2..=5, Elsewhere::Refuses);
+    let (mut config, computer) = (Placed::of(5).config(1), Computer::new(1));
+    config.rules = Policy::Keep;
+    let opened = Builder::cluster(config, lease::table).open_on(&computer, world.now());
+    world.add(1, opened.unwrap(), computer);
+    world.pass(3_000);
+    assert!(run(&mut world, None, &[]).unwrap_err().contains("needs rules 7"));
+}
