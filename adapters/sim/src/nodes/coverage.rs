@@ -69,6 +69,9 @@ situations! {
         Merged = "parts that a restored group has merged from former data folders",
         Arrived = "nodes that were started to join a cluster during faults",
         Departed = "nodes that left such a cluster, or were evicted",
+        GroupRestored = "single groups of a cluster that were restored",
+        GroupRecovered = "single groups of a cluster that were recovered",
+        FormerReturned = "nodes that returned with a former replica of such a group",
     }
 }
 
@@ -90,8 +93,9 @@ impl Marks {
 
     /// One line for each situation. Those of a lifetime are left out unless one was run.
     pub fn lines(&self) -> String {
-        let of_life = Mark::ALL.len() + ServerMark::Succeeded as usize
-            ..=Mark::ALL.len() + ServerMark::Merged as usize;
+        let place = |it: ServerMark| Mark::ALL.len() + it as usize;
+        let of_life = (place(ServerMark::Succeeded)..=place(ServerMark::Merged))
+            .chain(place(ServerMark::GroupRestored)..=place(ServerMark::FormerReturned));
         let never = Vec::from_iter(of_life.filter(|_| self.count_of(ServerMark::Succeeded) == 0));
         coverage_lines(&[Mark::WORDS, ServerMark::WORDS], &self.0, &never)
     }

@@ -188,7 +188,7 @@ impl Deployment {
     }
 
     /// The time at which the present command ends at the latest.
-    fn end_of_command(&self) -> u64 {
+    pub(super) fn end_of_command(&self) -> u64 {
         self.console.interrupt_at.min(self.world.now + self.settings.command_within())
     }
 

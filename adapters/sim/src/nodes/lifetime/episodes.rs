@@ -35,6 +35,7 @@ impl Deployment {
             7 => self.remove_stranger()?,
             8 => self.change_groups()?,
             9 if kind == Kind::Raft && self.settings.merges => self.restore_and_merge()?,
+            10 | 11 if kind == Kind::Cluster => self.lose_groups()?,
             _ => return Ok(()),
         }
         self.await_whole()

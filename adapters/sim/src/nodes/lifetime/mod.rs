@@ -6,6 +6,7 @@
 
 mod commands;
 mod episodes;
+mod lost_groups;
 mod restore;
 
 use super::Kind;
