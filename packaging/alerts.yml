@@ -1,5 +1,5 @@
 # Rules for Prometheus, on the metrics of `quorate serve --http` and `quorate council serve --http`.
-# Give each group a job of its own, with a name that begins with "quorate".
+# Give each group or cluster a job of its own, with a name that begins with "quorate".
 groups:
   - name: quorate
     rules:
@@ -24,6 +24,28 @@ groups:
         annotations:
           summary: "No member of the Byzantine group {{ $labels.job }} is ready"
           description: "A group of 3f + 1 members needs 2f + 1 of them. /readyz of each member says what it lacks."
+      - alert: QuorateGroupWithoutQuorum
+        # All nodes must say so, because one that is cut off finds no quorum in any group. At most 16 groups are named.
+        expr: max by (job, group) (quorate_group_without_quorum) and on (job) min by (job) (quorate_groups_without_quorum) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Group {{ $labels.group }} of {{ $labels.job }} has no quorum"
+          description: "`quorate status --group 0` names the nodes that it lacks. Start them, or run `quorate group restore` if they are lost."
+      - alert: QuorateGroupWithoutLeader
+        expr: quorate_groups_stalled > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Node {{ $labels.instance }} knows no leader in {{ $value }} groups, although their nodes answer"
+          description: "`quorate status --group 0` names them. Look at the disks and the clocks of their nodes."
+      - alert: QuorateTooFewReplicas
+        expr: min by (job) (quorate_groups_under_replicated) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} groups of {{ $labels.job }} lack a replica"
+          description: "`quorate status --group 0` names them and the nodes. Start these, or run `quorate node replace`."
       - alert: QuorateMemberCutOff
         expr: quorate_has_leader == 0 and on (job) max by (job) (quorate_has_leader) == 1
         for: 2m
@@ -32,12 +54,13 @@ groups:
           summary: "Node {{ $labels.instance }} knows no leader, although its group has one"
           description: "The group tolerates one failure less. Look at the node's connections; its log names the members that it hears."
       - alert: QuorateMemberSilent
-        expr: max by (job, node) (quorate_follower_silent_seconds) > 10
+        # In a cluster each node watches all others, and one that is cut off must not accuse them.
+        expr: quantile by (job, node) (0.5, quorate_follower_silent_seconds) > 10
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "The leader of {{ $labels.job }} has not heard node {{ $labels.node }} for {{ $value | humanizeDuration }}"
-          description: "The group tolerates one failure less. Start the node, repair its connections, or remove it with `quorate leave`."
+          summary: "{{ $labels.job }} has not heard node {{ $labels.node }} for {{ $value | humanizeDuration }}"
+          description: "The group tolerates one failure less. Start the node, repair its connections, or remove it with `quorate node remove`."
       - alert: QuorateNodeNotReady
         # The rules above name a node that is down or knows no leader.
         expr: quorate_ready == 0 unless (quorate_up == 0 or quorate_has_leader == 0)
@@ -47,11 +70,11 @@ groups:
           summary: "Node {{ $labels.instance }} cannot store, or cannot get a write through"
           description: "Its /readyz says why: its disk, its clock, or the members that it does not reach."
       - alert: QuorateTwoLeaders
-        expr: sum by (job) (quorate_is_leader) > 1
+        expr: sum by (job) (quorate_is_leader) > 1 or sum by (job) (quorate_groups_led) > max by (job) (quorate_groups) + 1
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "More than one node of {{ $labels.job }} believes that it leads"
+          summary: "More than one node of {{ $labels.job }} believes that it leads the same group"
           description: "One of them is cut off from the others. Only the one with the highest term can commit."
       - alert: QuorateLeaderChanges
         expr: increase(quorate_leader_changes_total[15m]) > 4
@@ -60,14 +83,14 @@ groups:
           summary: "The leader of {{ $labels.instance }} has changed {{ $value | humanize }} times in 15 minutes"
           description: "The election timeout is too short for the network or the disks, or a node restarts again and again."
       - alert: QuorateApplyLag
-        expr: quorate_log_committed - quorate_log_applied > 5000
+        expr: quorate_log_committed - quorate_log_applied > 5000 or quorate_groups_apply_lag > 5000
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "Node {{ $labels.instance }} has {{ $value | humanize }} committed entries left to apply"
       - alert: QuorateMemberLies
         # The gauges last until the member is replaced, also if the lie came before the first scrape or a restart.
-        expr: max by (job, instance) (quorate_accused or quorate_council_accused) > 0
+        expr: max by (job, instance) (quorate_accused > 0 or quorate_council_accused > 0 or quorate_groups_with_liar > 0)
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has proved that a member of its Byzantine group lies"

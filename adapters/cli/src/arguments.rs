@@ -102,6 +102,9 @@ pub(crate) enum Command {
         #[arg(long, value_name = "N", hide = true)]
         lie_after: Option<u32>,
     },
+    /// Add, remove and replace nodes, with the same words for every kind of group and cluster.
+    #[command(subcommand, arg_required_else_help = false)]
+    Node(crate::node::NodeCommand),
     /// Remove a node from its group, and wait until it has left; its process then ends by itself.
     Leave {
         /// The node's id, as in its configuration file.
@@ -206,7 +209,7 @@ pub(crate) enum Command {
         #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = duration)]
         every: Duration,
     },
-    /// Write the configuration files, keys and certificates of a new group, and print the commands that start it.
+    /// Write the configuration files, keys and certificates of a new group or cluster, and print the commands that start it.
     Init(crate::init::Options),
     /// Make the certificates with which the members and clients of a group find and trust each other over TLS.
     Keys {

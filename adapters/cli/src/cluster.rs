@@ -13,6 +13,7 @@ use quorate_host::client::session;
 use quorate_host::clock::random;
 use quorate_host::config::hybrid_cluster::Config;
 use quorate_host::tls::Identity;
+use quorate_std::ask::Asker;
 use quorate_std::council::cluster::Connections;
 use serde::Serialize;
 use std::path::{Path, PathBuf};
@@ -91,10 +92,10 @@ pub(crate) struct Signed {
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Changing {
     #[command(flatten)]
-    signed: Signed,
+    pub(crate) signed: Signed,
     /// Go on although a group would be left without a quorum that runs. It stops until enough of its nodes return.
     #[arg(long)]
-    force: bool,
+    pub(crate) force: bool,
 }
 
 impl Changing {
@@ -134,24 +135,32 @@ impl Signed {
         let mut client = connect(&config, self.identity.clone(), keys_in(&self.key)?, random())?;
         let (mut connections, _waiting) =
             (Connections::new(self.identity.clone()), Waiting::show("waiting for the nodes"));
-        procedure(&mut Operator::new(&mut client, &mut connections, self.timeout.into())).map_err(
-            |failure| {
-                let addresses = Vec::from_iter(
-                    config.directory.council.members.iter().map(|it| it.address.clone()),
-                );
-                match Failure::from(failure) {
-                    Failure::NoAnswer(line) => crate::council::asking::no_answer(
-                        &line,
-                        quorate_std::tls_mismatch(
-                            &addresses,
-                            config.directory.council.group,
-                            self.identity.as_ref(),
+        let run = || {
+            procedure(&mut Operator::new(&mut client, &mut connections, self.timeout.into()))
+                .map_err(|failure| {
+                    let addresses = Vec::from_iter(
+                        config.directory.council.members.iter().map(|it| it.address.clone()),
+                    );
+                    match Failure::from(failure) {
+                        Failure::NoAnswer(line) => crate::council::asking::no_answer(
+                            &line,
+                            quorate_std::tls_mismatch(
+                                &addresses,
+                                config.directory.council.group,
+                                self.identity.as_ref(),
+                            ),
                         ),
-                    ),
-                    other => other,
-                }
-            },
-        )
+                        other => other,
+                    }
+                })
+        };
+        let nodes =
+            Vec::from_iter(config.directory.node.members.iter().map(|it| it.address.clone()));
+        if changes {
+            crate::census::watching((&Asker::new(self.identity.clone()), &nodes), run)
+        } else {
+            run()
+        }
     }
 }
 

@@ -6,11 +6,13 @@ use crate::output::{Waiting, show, show_json};
 use crate::verdict::{Failure, Verdict};
 use clap::{Args, Subcommand};
 use quorate::id::{GroupId, NodeId};
+use quorate_host::__private::{Condition, GroupHealth};
 use quorate_host::config::cluster::REPLACEMENTS;
 use quorate_host::group::cluster::directory::{
     Answer, Command, DIRECTORY, Directory, MOST, Query, Response,
 };
 use quorate_host::tls::Identity;
+use quorate_std::ask::Asker;
 use quorate_std::client::Client;
 use serde::Serialize;
 use std::path::PathBuf;
@@ -59,11 +61,11 @@ pub(crate) enum GroupCommand {
     },
     #[command(flatten)]
     Anew(crate::recover::one_group::OneGroup),
-    /// List the groups.
+    /// List the groups. The sick ones are named on standard error, with the nodes that they lack.
     List {
         #[command(flatten)]
         nodes: Nodes,
-        /// Print one JSON object a line for each group.
+        /// Print one JSON object a line for each group. That of a sick group also has `condition`, `lacks` and `replicas`.
         #[arg(long)]
         json: bool,
     },
@@ -83,6 +85,12 @@ pub(crate) struct Nodes {
     /// certificate is `authority.pem` beside it [default: no TLS].
     #[arg(long, value_name = "FILE", value_parser = identity)]
     pub(crate) identity: Option<Identity>,
+}
+
+impl From<crate::arguments::Group> for Nodes {
+    fn from(it: crate::arguments::Group) -> Self {
+        Self { addresses: it.nodes, timeout: it.timeout, identity: it.identity }
+    }
 }
 
 /// The options for a cluster whose nodes may lie.
@@ -185,7 +193,7 @@ fn change(nodes: &Nodes, command: Command, done: &str) -> Verdict {
     }
 }
 
-fn replace(node: u64, force: bool, nodes: &Nodes) -> Verdict {
+pub(crate) fn replace(node: u64, force: bool, nodes: &Nodes) -> Verdict {
     let command = if force { Command::ForceReplace } else { Command::Replace };
     let waiting = Waiting::show("waiting for an answer");
     let response = connect(nodes)?.command(command(NodeId::new(node)))?;
@@ -214,10 +222,26 @@ pub(crate) fn all(client: &mut Client<Directory>) -> Result<Vec<(GroupId, GroupI
 }
 
 fn list(nodes: &Nodes, json: bool) -> Verdict {
-    for (first, last) in all(&mut connect(nodes)?)? {
+    let census = crate::census::take(&Asker::new(nodes.identity.clone()), &nodes.addresses)
+        .unwrap_or_default();
+    let is_sick = |it: &&GroupHealth| it.condition < Condition::Moving;
+    census.complaints().iter().filter(|_| !json).for_each(|it| crate::output::tell(it));
+    let listed = all(&mut connect(nodes)?);
+    // Only the list needs a quorum of the directory.
+    census
+        .groups
+        .iter()
+        .filter(|it| json && listed.is_err() && is_sick(it))
+        .try_for_each(show_json)?;
+    for (first, last) in listed? {
         if json {
             let mut groups = first.number()..=last.number();
-            groups.try_for_each(|group| show_json(&GroupObject { group }))?;
+            groups.try_for_each(|group| {
+                census
+                    .group(group)
+                    .filter(is_sick)
+                    .map_or_else(|| show_json(&GroupObject { group }), show_json)
+            })?;
         } else if first == last {
             show(&first.to_string())?;
         } else {

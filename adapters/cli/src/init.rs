@@ -1,4 +1,4 @@
-//! `quorate init`: the configuration files, keys and certificates of a new group.
+//! `quorate init`: the configuration files, keys and certificates of a new group or cluster.
 
 mod created;
 mod places;
@@ -39,6 +39,9 @@ pub(crate) struct Options {
     /// Which faults the group tolerates.
     #[arg(long, value_enum, default_value_t = Tolerates::Crash)]
     tolerates: Tolerates,
+    /// Write the files of a cluster, whose nodes have many groups. Each group gets three replicas, or four with --tolerates byzantine.
+    #[arg(long)]
+    cluster: bool,
     /// Make no certificates: traffic is neither encrypted nor authenticated.
     #[arg(long)]
     no_tls: bool,
@@ -62,17 +65,23 @@ pub(crate) fn run(options: &Options) -> Verdict {
     let signing_keys = if has_liars { &signing_keys[..] } else { &[] };
     // A node with an old data folder would belong to another group.
     places.iter().flat_map(|it| [file_of(it), data_of(it)]).try_for_each(|it| vacant(&it))?;
-    let certificates = if options.no_tls { Vec::new() } else { certificates(&folder, &places)? };
+    let certificates =
+        if options.no_tls { Vec::new() } else { certificates(&folder, &places, options.cluster)? };
     let keys = certificates.iter().map(|it| &it.file).chain(signing_keys.iter().map(|it| &it.0));
     keys.map(PathBuf::as_path).try_for_each(vacant)?;
 
     let mut created = Created::default();
     certificates.iter().try_for_each(|it| created.file(&it.file, &it.content, 0o600))?;
-    let mut group = String::new();
+    let replicas = places.len().min(if has_liars { 4 } else { 3 });
+    let mut group = match (options.cluster, has_liars) {
+        (true, _) => format!("\n[groups]\n\n[consensus_group]\nreplication_factor = {replicas}\n"),
+        (false, true) => "\n[consensus_group]\n".to_owned(),
+        (false, false) => String::new(),
+    };
     if let [(client, _), (operator, _)] = signing_keys {
         let (client, operator) = (created.signing_key(client)?, created.signing_key(operator)?);
         group += &format!(
-            "\n[consensus_group]\ntolerates = \"byzantine\"\nbft_threshold = \"lease_migration\"\noperator = \"{operator}\"\n\
+            "tolerates = \"byzantine\"\nbft_threshold = \"lease_migration\"\noperator = \"{operator}\"\n\
              \n[[client]]\nid = 1\nkey = \"{client}\"\nholder = \"{CLIENT}\"\n"
         );
     }
@@ -100,13 +109,13 @@ pub(crate) fn run(options: &Options) -> Verdict {
     next_steps(options, &places).iter().try_for_each(|line| show(line))
 }
 
-fn certificates(folder: &Path, places: &[Place]) -> Result<Vec<Draft>, Failure> {
+fn certificates(folder: &Path, places: &[Place], is_cluster: bool) -> Result<Vec<Draft>, Failure> {
     let order = Order {
         nodes: places.iter().map(|it| it.id).collect(),
         hosts: places.iter().map(|it| it.address.host().to_owned()).collect(),
         client: Some(CLIENT.to_owned()),
         role: Role::Administer,
-        group: 1,
+        group: u64::from(!is_cluster),
         days: DAYS,
     };
     keys::draft(&folder.join("keys"), &order)
@@ -150,8 +159,20 @@ fn next_steps(options: &Options, places: &[Place]) -> Vec<String> {
     let nodes: Vec<_> = places.iter().map(|it| it.address.to_string()).collect();
     let identity = if has_tls { " --identity keys/admin.pem" } else { "" };
     let group = format!("--nodes {}{identity}", word(&nodes.join(",")));
-    lines.push("Acquire a lease, and look at the group:".to_owned());
+    let first = if options.cluster {
+        "Create groups, acquire a lease in group 1"
+    } else {
+        "Acquire a lease"
+    };
+    lines.push(format!("{first}, and look at the group:"));
     lines.extend(enter.filter(|_| !is_local));
+    if options.cluster {
+        let signed = format!("--config node1.toml --key keys/operator.key{identity}");
+        lines.push(format!(
+            "  quorate group create 1-10 --timeout 1m {}",
+            if has_liars { &signed } else { &group }
+        ));
+    }
     lines.push(format!(
         "  quorate lease acquire db --holder {CLIENT} --for 10m --timeout 30s {group}"
     ));

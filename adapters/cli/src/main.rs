@@ -14,6 +14,7 @@
 mod addresses;
 mod age;
 mod arguments;
+mod census;
 mod cluster;
 mod council;
 mod data;
@@ -30,6 +31,7 @@ mod log;
 mod members;
 mod merge;
 mod names;
+mod node;
 mod output;
 mod recover;
 mod running;
@@ -85,6 +87,7 @@ fn main() -> ExitCode {
             };
             supervised.conclude(serve::run(&config, flags))
         }
+        Command::Node(command) => conclude(node::run(command)),
         Command::Leave { node, group } => conclude(members::leave(node, &group)),
         Command::Transfer { node, group } => conclude(members::transfer(node, &group)),
         Command::Members { group, json } => conclude(members::show_members(&group, json)),

@@ -41,6 +41,13 @@ fn cells(member: &Member) -> Vec<String> {
 
 /// Tells the group to remove a node, and waits until the node has left.
 pub(crate) fn leave(node: u64, group: &Group) -> Verdict {
+    match group.number {
+        0 => crate::census::watching((&group.asker(), &group.nodes), || dismiss(node, group)),
+        _ => dismiss(node, group),
+    }
+}
+
+fn dismiss(node: u64, group: &Group) -> Verdict {
     let waiting = Waiting::show(&format!("waiting for node {node} to leave"));
     let left = group.asker().leave(
         &group.nodes,
@@ -52,6 +59,10 @@ pub(crate) fn leave(node: u64, group: &Group) -> Verdict {
     match left {
         Ok(()) if group.number == 0 => show(&format!("node {node} has left the cluster")),
         Ok(()) => show(&format!("node {node} has left group {}", group.number)),
+        Err(NoAnswer::Unknown { within }) if group.number == 0 => Err(Failure::NoAnswer(format!(
+            "node {node} is told to leave but has not left within {within:?}; it will once its replicas have moved, and each move \
+             needs a quorum of its group: see `quorate status --group 0`"
+        ))),
         Err(NoAnswer::Unknown { within }) => Err(Failure::NoAnswer(format!(
             "node {node} is told to leave but has not left within {within:?}; it will as soon as the group \
              can do without it: see `quorate members`"

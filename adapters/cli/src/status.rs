@@ -14,6 +14,7 @@ use crate::verdict::{Failure, Verdict};
 use leading::{Claim, Leading};
 use others::Others;
 use quorate::id::GroupId;
+use quorate_host::__private::Census;
 use quorate_host::wire::diagnostics;
 use quorate_host::wire::protocol::Status;
 use quorate_std::client::Failure as NoStatus;
@@ -41,6 +42,8 @@ struct Row {
     identity: Option<String>,
     /// What the node counts, by name. Empty if its program does not say.
     figures: BTreeMap<String, u64>,
+    /// How the groups of its cluster stand.
+    census: Option<Census>,
 }
 
 /// Shows the nodes that were given, and then the other members.
@@ -93,6 +96,9 @@ fn remarks(rows: &[Row]) -> Vec<String> {
     lines.extend(rows.iter().filter_map(degraded));
     lines.extend(rows.iter().filter_map(trouble));
     lines.extend(unused(rows));
+    lines.extend(
+        Census::merge(rows.iter().flat_map(|it| &it.census)).iter().flat_map(Census::complaints),
+    );
     let has_replica =
         given(rows).iter().any(|row| !row.status.as_ref().is_ok_and(|it| it.role == "none"));
     if has_replica && leading(given(rows)) == Leading::None && leading(rows) != Leading::None {
@@ -150,7 +156,12 @@ fn ask(group: &Group, nodes: &[String]) -> Vec<Row> {
             asker.description(address, number, group.timeout).filter(|it| it.is_founded)
         });
         let identity = described.and_then(|it| it.identity).map(|it| format!("{it:016x}"));
+        // A cluster may lack the group that was asked for.
+        let runs = matches!(status, Ok(_) | Err(NoStatus::Refused(_)));
+        let census =
+            runs.then(|| asker.answer(address, number, group.timeout, diagnostics::CENSUS));
         Row {
+            census: census.and_then(|it| Census::read(&it.ok()??)),
             address: address.clone(),
             member: None,
             status,
@@ -192,8 +203,12 @@ fn read_figures(text: &str) -> BTreeMap<String, u64> {
 /// How much the group holds and may hold, by the figures with these names, as the node knows it that has applied most.
 fn usage(rows: &[Row], used: &str, limit: &str) -> Option<String> {
     let applied = |row: &&Row| row.status.as_ref().map_or(0, |status| status.applied);
-    let figures =
-        &rows.iter().filter(|row| row.figures.contains_key(used)).max_by_key(applied)?.figures;
+    // The figures of a whole node of a cluster are those of no single group.
+    let figures = &rows
+        .iter()
+        .filter(|row| row.figures.contains_key(used) && !row.figures.contains_key("groups"))
+        .max_by_key(applied)?
+        .figures;
     Some(format!("{} of {}", figures.get(used)?, figures.get(limit)?))
 }
 
@@ -282,6 +297,8 @@ struct StatusObject<'a> {
     trouble: Option<&'a String>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     unused: &'a [String],
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    sick_groups: Vec<String>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     figures: &'a BTreeMap<String, u64>,
 }
@@ -311,6 +328,7 @@ fn show_row(row: &Row) -> Verdict {
                 degraded,
                 trouble,
                 unused: &row.unused,
+                sick_groups: row.census.iter().flat_map(Census::complaints).collect(),
                 figures: &row.figures,
             })
         }

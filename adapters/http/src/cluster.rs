@@ -40,7 +40,9 @@ impl Cluster {
 }
 
 pub(crate) fn routes(gateway: Gateway) -> Router {
-    let of_nodes = gateway.node_routes(include_str!("cluster.html"));
+    let of_nodes = gateway
+        .node_routes(include_str!("cluster.html"))
+        .merge(crate::census::routes(gateway.clone()));
     Router::new()
         .route("/v1/groups", get(list))
         .fallback(forward)
@@ -89,13 +91,16 @@ async fn forward(
 
 /// The group that a path names, and the path within that group.
 fn split(uri: &Uri) -> Option<(GroupId, Uri)> {
-    let rest = uri.path_and_query()?.as_str().strip_prefix("/v1/")?;
-    let (number, rest) = match rest.strip_prefix("groups/") {
-        Some(named) => named.split_once('/')?,
-        None => ("1", rest),
-    };
+    let path = uri.path_and_query()?.as_str();
+    let (front, (number, rest)) =
+        match (path.strip_prefix("/v1/groups/"), path.strip_prefix("/groups/")) {
+            (Some(named), _) => ("/v1", named.split_once('/')?),
+            // What the page of a group asks for.
+            (_, Some(named)) => ("", named.split_once('/')?),
+            _ => ("/v1", ("1", path.strip_prefix("/v1/")?)),
+        };
     let number = number.parse().ok().filter(|it| (1..=HIGHEST).contains(it))?;
-    Some((GroupId::new(number), format!("/v1/{rest}").parse().ok()?))
+    Some((GroupId::new(number), format!("{front}/{rest}").parse().ok()?))
 }
 
 #[cfg(test)]
@@ -107,6 +112,7 @@ mod tests {
         let split = |uri: &str| split(&uri.parse().unwrap()).map(|it| format!("{} {}", it.0, it.1));
         assert_eq!(split("/v1/groups/7/leases/a%2Fb?x=1").unwrap(), "7 /v1/leases/a%2Fb?x=1");
         assert_eq!(split("/v1/leases/groups/7").unwrap(), "1 /v1/leases/groups/7");
+        assert_eq!(split("/groups/7/changes?after=3").unwrap(), "7 /changes?after=3");
         for wrong in ["/leases", "/v1/groups/7", "/v1/groups/0/leases", "/v1/groups/x/leases"] {
             assert_eq!(split(wrong), None, "{wrong}");
         }

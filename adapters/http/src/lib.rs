@@ -38,6 +38,7 @@
 mod acquire;
 mod answer;
 mod call;
+mod census;
 mod changes;
 mod cluster;
 mod council;

@@ -114,37 +114,27 @@ impl Collector for Node {
 /// Whether a figure can fall.
 fn is_gauge(name: &str) -> bool {
     GAUGES.contains(&name)
-        || ["log_", "council_", "state_", "database_"].iter().any(|it| name.starts_with(it))
+        || ["log_", "council_", "state_", "database_", "groups", "nodes"]
+            .iter()
+            .any(|it| name.starts_with(it))
 }
 
-const GAUGES: [&str; 37] = [
+const GAUGES: &[&str] = &[
     "connections",
     "connections_limit",
     "data_bytes",
     "data_limit_bytes",
     "degraded",
     "degraded_overdue",
-    "groups",
-    "groups_changing",
-    "groups_idle",
-    "groups_led",
-    "groups_moving",
-    "groups_unmerged",
-    "groups_with_liar",
     "leads_directory",
-    "nodes_leaving",
     "replicas",
     "replication_factor",
-    "groups_without_leader",
     "has_primary",
     "is_joining",
     "is_primary",
     "lag",
     "leases",
     "leases_limit",
-    "nodes",
-    "nodes_accused",
-    "nodes_silent",
     "primary",
     "requests_waiting",
     "rules",
@@ -162,7 +152,7 @@ fn help(name: &str) -> &'static str {
     HELP.iter().find(|it| it.0 == name).map_or("A figure of a later version", |it| it.1)
 }
 
-const HELP: [(&str, &str); 82] = [
+const HELP: &[(&str, &str)] = &[
     ("clock_ahead", "How far the clock of the node is ahead of the group's time"),
     ("clock_behind", "How far the clock of the node is behind the group's time"),
     ("connections", "The open connections of members and clients"),
@@ -188,6 +178,13 @@ const HELP: [(&str, &str); 82] = [
     ("epochs_opened", "How often the node has begun an epoch"),
     ("equivocations", "How often a member has signed two statements that contradict each other"),
     ("groups", "The groups of the cluster, without the directory"),
+    ("groups_apply_lag", "The most committed entries that a replica of the node has not applied"),
+    (
+        "groups_stalled",
+        "The groups of the node that have had no leader for 5 s, although a quorum runs",
+    ),
+    ("groups_under_replicated", "The groups of the cluster that lack a replica"),
+    ("groups_without_quorum", "The groups of the cluster of which too few voters run"),
     ("groups_changing", "The groups whose members this node changes as their leader"),
     ("groups_idle", "The groups of the node that are quiesced"),
     ("groups_unmerged", "The groups that lack changes which the node has taken without a quorum"),
@@ -298,7 +295,14 @@ struct Family {
     kind: Kind,
 }
 
-const FAMILIES: [Family; 9] = [
+const FAMILIES: [Family; 10] = [
+    Family {
+        front: "without_quorum_group_",
+        name: "group_without_quorum",
+        help: "The first 16 groups of which too few voters run",
+        label: "group",
+        kind: Kind::Gauge,
+    },
     Family {
         front: "rules_held_by_",
         name: "rules_held_by",

@@ -39,13 +39,24 @@ pub(crate) struct Row {
 
 /// The status of each member. If no node says who the members are, the nodes that were given are asked.
 pub(crate) async fn status(State(gateway): State<Gateway>) -> Response {
-    Answer(gateway.health.status.get(rows(&gateway)).await).into_response()
+    Answer(
+        gateway
+            .health
+            .status
+            .get(async { rows(&gateway, gateway.group, known_nodes(&gateway).await).await })
+            .await,
+    )
+    .into_response()
 }
 
-async fn rows(gateway: &Gateway) -> Vec<Row> {
+pub(crate) async fn rows(
+    gateway: &Gateway,
+    group: GroupId,
+    nodes: Vec<(Option<u64>, String)>,
+) -> Vec<Row> {
     let mut asked = JoinSet::new();
-    for (place, (node, address)) in known_nodes(gateway).await.into_iter().enumerate() {
-        let (group, asker) = (gateway.group, gateway.asker.clone());
+    for (place, (node, address)) in nodes.into_iter().enumerate() {
+        let asker = gateway.asker.clone();
         asked.spawn(async move { (place, row(&asker, node, address, group).await) });
     }
     let mut rows = asked.join_all().await;
@@ -65,7 +76,7 @@ async fn rows(gateway: &Gateway) -> Vec<Row> {
 
 /// The node beside the gateway, and the members at the addresses that the group knows, with their numbers. A node that has
 /// left is not among them.
-async fn known_nodes(gateway: &Gateway) -> Vec<(Option<u64>, String)> {
+pub(crate) async fn known_nodes(gateway: &Gateway) -> Vec<(Option<u64>, String)> {
     let members = timeout(PATIENCE, gateway.leases.members()).await;
     let Ok(Ok(members)) = members else {
         return gateway.nodes.iter().map(|address| (None, address.clone())).collect();

@@ -35,9 +35,12 @@ const NO_OPERATOR: &str = "only the operator may change the members; add `operat
 const TOO_MANY_NEW: &str = "these members cannot take over: there must be at least four, and a quorum of them must be members already; \
     add or replace one node at a time";
 
+/// Gives the next members from the present ones.
+type Wanted<'a> = &'a dyn Fn(&[u64]) -> Vec<u64>;
+
 /// Changes the members, and waits until the new ones take part.
-pub(super) fn run(
-    (ids, force): (&[u64], bool),
+pub(crate) fn run(
+    (wanted, force): (Wanted<'_>, bool),
     path: &Path,
     asker: &Asker,
     key: &Path,
@@ -47,6 +50,8 @@ pub(super) fn run(
     let _waiting = Waiting::show("waiting until the new members take part");
     let present = present(&file, asker, timeout);
     let members = present.as_ref().map(members_of).unwrap_or_default();
+    let mut ids = wanted(&Vec::from_iter(members.iter().copied()));
+    ids.dedup();
     let (wanted, listed) = (BTreeSet::from_iter(ids.iter().copied()), file.node.member_ids());
     if let Some(id) = wanted.difference(&members).find(|it| !listed.contains(it)) {
         let advice = "give the file of the new node";
@@ -55,7 +60,7 @@ pub(super) fn run(
     let present = present?;
     let (file, present) = (&file, &present);
     Change { file, present, members, wanted, force, asker, key, began, timeout }.make()?;
-    show(&format!("the members are {}", names(ids)))
+    show(&format!("the members are {}", names(&ids)))
 }
 
 fn names<'a>(ids: impl IntoIterator<Item = &'a u64>) -> String {

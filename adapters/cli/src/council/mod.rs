@@ -1,7 +1,7 @@
 //! `quorate council`: runs a member of a Byzantine group (PBFT), and makes keys.
 
 pub(crate) mod asking;
-mod change;
+pub(crate) mod change;
 mod clients;
 pub(crate) mod evidence;
 pub(crate) mod hybrid_liar;
@@ -127,7 +127,7 @@ pub(crate) fn run(command: Council) -> ExitCode {
             status::run(&config, &key, &Asker::new(identity), timeout, json)
         }
         Council::Members { ids, force, config, key, identity, timeout } => {
-            change::run((&ids, force), &config, &Asker::new(identity), &key, timeout)
+            change::run((&|_| ids.clone(), force), &config, &Asker::new(identity), &key, timeout)
         }
         Council::Client(change) => clients::run(change),
         Council::Key { file } => show_key(&file),

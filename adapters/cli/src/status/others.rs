@@ -57,7 +57,7 @@ impl Others {
             _ => return Row { member: Some(member), ..row },
         };
         let (status, figures) = (Err(NoStatus::Refused(why)), BTreeMap::new());
-        Row { member: Some(member), status, figures, ..row }
+        Row { member: Some(member), status, figures, census: None, ..row }
     }
 }
 

@@ -136,7 +136,7 @@ fn shares(rows: &[Row]) -> Vec<String> {
             row.status.as_ref().ok()?.node,
             figure("replicas")?,
             leaders,
-            figure("groups_changing")?,
+            figure("groups_changing").unwrap_or(0),
         ];
         Some(all.map(|it| it.to_string()).to_vec())
     };

@@ -15,7 +15,7 @@ const RANGES: usize = 12;
 const LINES: usize = 8;
 
 /// What a replica does.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Presence {
     /// Its node answers.
