@@ -1,5 +1,7 @@
 //! A first leader whose entries have reached no other founder.
 
+mod erased;
+
 use crate::harness::files::{raft_config, raft_file};
 use crate::harness::peers::open_and;
 use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
@@ -638,21 +640,30 @@ fn a_foreign_founder_that_is_behind_only_an_uncommitted_entry_does_not_stop_the_
     assert_eq!([2, 3].map(|id| world[id].stopped.clone()), [None, None], "{:#?}", world[4].log);
 }
 
-/// Founders that crash, start late and lose connections at random. No disk is lost.
+fn settings(needs_all_founders: bool) -> Settings {
+    let mut it = Settings::default();
+    it.needs_all_founders = needs_all_founders;
+    it
+}
+
+/// Founders that crash, start late and lose connections at random.
 struct Trouble {
     world: World,
     rng: Rng,
     count: u8,
     down: BTreeMap<u8, Computer>,
     grants: usize,
+    needs_all: bool,
+    /// The founders that have lost a disk. Only these may end.
+    erased: Vec<u8>,
 }
 
 impl Trouble {
-    fn new(seed: u64) -> Self {
+    fn new(seed: u64, count: u8, needs_all: bool) -> Self {
         let (world, mut rng) = (World::new(Elsewhere::Refuses), Rng::new(seed));
-        let (count, base) = (if seed.is_multiple_of(3) { 3 } else { 5 }, rng.below(250) as u8);
+        let base = rng.below(250) as u8;
         let down = (1..=count).map(|id| (id, Computer::new(base + id))).collect();
-        let mut it = Self { world, rng, count, down, grants: 0 };
+        let mut it = Self { world, rng, count, down, grants: 0, needs_all, erased: Vec::new() };
         (0..2 * count).for_each(|_| it.start_any());
         it
     }
@@ -661,13 +672,17 @@ impl Trouble {
         (1..=self.count).filter(|it| !self.down.contains_key(it)).collect()
     }
 
+    fn serves(&self, id: u8) -> bool {
+        !self.down.contains_key(&id) && self.world[id].stopped.is_none()
+    }
+
     fn any(&mut self) -> u8 {
         1 + self.rng.below(self.count.into()) as u8
     }
 
     fn start(&mut self, id: u8) {
         if let Some(computer) = self.down.remove(&id) {
-            self.world.start(Of::Raft(self.count), id, computer);
+            self.world.start_with(Of::Raft(self.count), id, settings(self.needs_all), computer);
         }
     }
 
@@ -678,7 +693,8 @@ impl Trouble {
 
     fn crash(&mut self, id: u8) {
         if !self.down.contains_key(&id) {
-            assert_eq!(self.world[id].stopped, None);
+            let end = &self.world[id].stopped;
+            assert!(end.is_none() || self.erased.contains(&id), "node {id}: {end:?}");
             self.down.insert(id, self.world.crash(id));
         }
     }
@@ -686,7 +702,7 @@ impl Trouble {
     /// Runs for a while. A new leader is cut off at once, or a few steps later.
     fn run(&mut self, millis: u64) {
         let ids = self.running();
-        let terms = ids.iter().map(|id| self.world[*id].server.raft().unwrap());
+        let terms = ids.iter().filter_map(|id| self.world[*id].server.raft());
         let led = terms.filter(|it| it.leads()).map(Raft::term).max();
         let is_new = |it: &Raft| it.leads() && Some(it.term()) > led;
         let Some(leader) = run_until(&mut self.world, &ids, millis, is_new) else { return };
@@ -720,7 +736,7 @@ impl Trouble {
                     self.world.cut_one_way(other, third);
                 }
             }
-            8 if !self.down.contains_key(&one) => {
+            8 if self.serves(one) && !self.erased.contains(&one) => {
                 self.grants += usize::from(self.world.grants(one, 7, client));
             }
             _ => {}
@@ -775,7 +791,7 @@ impl Trouble {
 #[test]
 fn any_majority_of_founders_forms_one_group_after_random_crashes_and_partitions() {
     for seed in 0..12 {
-        let mut it = Trouble::new(seed);
+        let mut it = Trouble::new(seed, if seed % 3 == 0 { 3 } else { 5 }, false);
         (1..=6 + seed % 12).for_each(|client| it.step(client));
         it.recover().unwrap_or_else(|why| panic!("seed {seed}:\n{why}"));
     }
