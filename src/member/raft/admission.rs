@@ -230,7 +230,7 @@ impl<S: State> Raft<S> {
             }
             Verdict::Refused(Objection::Refused(refusal)) => self.end(End::after(refusal), cx),
             // The fault is another node's, so this founder asks anew, as after a restart.
-            Verdict::Refused(Objection::TwoNodes | Objection::Unnamed) => {
+            Verdict::Refused(Objection::Unnamed) => {
                 self.gate =
                     Self::open_gate(cx.own, self.gate.kept().clone(), &self.book, &self.replica);
                 self.phase = Phase::Introducing(Quarantine::Begins);

@@ -48,11 +48,7 @@ impl<S: State> Raft<S> {
         {
             return;
         }
-        let met =
-            self.gate.known_members(&self.book).filter_map(|id| Some((self.slot_of(id)?, id)));
-        let next =
-            [(self.book.slot, self.book.me)].into_iter().chain(met).find(|it| is_missing(it.0));
-        if let Some((slot, id)) = next {
+        if let Some((slot, id)) = self.gate.unlisted_founder(&self.book, |it| !is_missing(it)) {
             self.enter(id, Some(slot), cx);
         }
     }

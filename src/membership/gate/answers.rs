@@ -78,7 +78,6 @@ impl Gate {
             let is_other = known.is_some_and(|it| it.incarnation != by.node.incarnation);
             if is_other && !has_applied && !book.knows(by.node) {
                 self.count_acceptance(to);
-                self.refuse_to_found(Objection::TwoNodes);
                 return Err(Misfit::TwoNodes);
             }
             if self.check_run(book, by.slot, true, by.node, Some(by)) == Err(Refusal::Outdated) {

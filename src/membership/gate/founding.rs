@@ -2,7 +2,8 @@
 
 use super::{Book, Gate, PEERS, Refusal};
 use crate::bounded::List;
-use crate::id::{Incarnation, NodeId};
+use crate::id::{Incarnation, Index, NodeId, Slot};
+use crate::membership::roster::MemberId;
 use crate::time::{Instant, Span};
 
 /// How long a founder waits for the other founders once a majority of them has accepted it.
@@ -31,8 +32,6 @@ pub enum Objection {
     KnownAs(Incarnation),
     /// A node that it does not name counts it among the founders of a group.
     Unnamed,
-    /// It has met two incarnations of another founder.
-    TwoNodes,
     /// A member of an existing group has refused it.
     Refused(Refusal),
 }
@@ -45,14 +44,6 @@ pub(super) struct Poll {
     pub(super) is_in_roster: bool,
     pub(super) accepted: List<NodeId, PEERS>,
     refused: Option<Objection>,
-    /// Whether two incarnations of one founder end this node. If it has met one in an earlier run, it would end at each start.
-    minds_two_nodes: bool,
-}
-
-impl Poll {
-    pub(super) fn new(minds_two_nodes: bool) -> Self {
-        Self { minds_two_nodes, ..Self::default() }
-    }
 }
 
 impl Gate {
@@ -85,6 +76,21 @@ impl Gate {
         Verdict::TakesPart
     }
 
+    /// A founder that the roster lacks, with the disk that this node has met. The leader enters it, so that all members know that disk.
+    pub fn unlisted_founder<A>(
+        &self,
+        book: &Book<A>,
+        is_listed: impl Fn(Slot) -> bool,
+    ) -> Option<(Slot, MemberId)> {
+        let met = book.others().filter(|it| it.1.since == Index::ZERO).filter_map(|(slot, it)| {
+            Some((
+                slot,
+                MemberId { node: it.node, incarnation: self.kept.peers.get(&it.node)?.incarnation },
+            ))
+        });
+        [(book.slot, book.me)].into_iter().chain(met).find(|it| !is_listed(it.0))
+    }
+
     /// Whether this node still asks whether the group exists.
     pub const fn asks(&self) -> bool {
         self.asks.is_some()
@@ -108,9 +114,7 @@ impl Gate {
     }
 
     pub(super) fn refuse_to_found(&mut self, why: Objection) {
-        if let Some(asks) =
-            self.asks.as_mut().filter(|it| it.minds_two_nodes || why != Objection::TwoNodes)
-        {
+        if let Some(asks) = &mut self.asks {
             asks.refused.get_or_insert(why);
         }
     }

@@ -97,8 +97,6 @@ impl Gate {
             let is_in_roster =
                 is_newer || book.entry(slot).is_some_and(|entry| entry.incarnation.is_some());
             if !is_in_roster {
-                // A founder that still asks cannot tell to which of two groups it belongs.
-                self.refuse_to_found(Objection::TwoNodes);
                 return Err(Refusal::OtherLife { known: known.incarnation });
             }
         }

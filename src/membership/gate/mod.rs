@@ -191,7 +191,7 @@ impl Gate {
                 me.founders.clone_from(&kept.founders);
             }
         }
-        let asks = (!me.is_founded).then(|| Poll::new(kept.peers.is_empty()));
+        let asks = (!me.is_founded).then(Poll::default);
         let mut gate = Self { is_used: true, kept, asks, ..Self::unused(me.node, me.slot) };
         gate.reached = since;
         (gate.me, gate.number) = (me, number);

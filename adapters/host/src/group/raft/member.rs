@@ -8,7 +8,7 @@ use crate::logging::{Level, Line};
 use crate::observer::Observed;
 use crate::service::Service;
 use crate::storage::store::{DiskFailed, Done};
-use crate::wire::address_book::Book;
+use crate::wire::address_book::{Book, address_of};
 use crate::wire::diagnostics::IDENTITY;
 use crate::wire::frame::{self, Kind};
 use crate::wire::protocol::{Ask, Reply, Request};
@@ -253,7 +253,8 @@ impl<S: Service, M: Core<S>, H: Host> Participant<S, M, H> {
         self.host.record().decide(|gate| gate.note_stored(raft, &book.members));
     }
 
-    /// Updates the record from time to time, and returns this node's address if others reach it at another one than the roster says.
+    /// Updates the record from time to time. Returns what the roster lacks: a founder that this node has met, or the address at which
+    /// others reach this node.
     fn update_record(&mut self, now: Now) -> Option<Event<S>> {
         if !self.driver.replica().raft().leads() || now.mono < self.record_at {
             return None;
@@ -261,7 +262,18 @@ impl<S: Service, M: Core<S>, H: Host> Participant<S, M, H> {
         self.record_at = now.mono.after(RECORD);
         self.note_stored();
         let (book, mut record) = (self.driver.book(), self.host.record());
-        let (_, member) = self.driver.replica().roster().find(book.me())?;
+        let roster = self.driver.replica().roster();
+        let (_, member) = roster.find(book.me())?;
+        if let Some((slot, id)) =
+            record.gate.unlisted_founder(&book.members, |it| roster.member(it).is_some())
+        {
+            let in_file = || book.entry(slot)?.address.parse().ok().map(address_of);
+            return Some(Event::Introduced(
+                slot,
+                id,
+                record.address(id.node).or_else(in_file).unwrap_or_default(),
+            ));
+        }
         let address = record.take_own_address()?;
         (member.address != address).then(|| Event::Introduced(book.slot(), book.me(), address))
     }

@@ -312,3 +312,57 @@ fn a_first_leader_takes_part_after_another_founder_was_replaced() {
         );
     }
 }
+
+#[test]
+fn three_of_five_go_on_although_one_is_not_in_the_roster() {
+    for needs_all in [false, true] {
+        let mut world = served_without_hearing_the_fifth(needs_all);
+        (3..=4).for_each(|id| drop(world.crash(id)));
+        world.pass(2_000);
+        goes_on(&mut world, &[1, 2, 5]);
+    }
+}
+
+/// The first disk of node 2 has never voted. Its log advises `quorate replace`, which needs an incarnation in the roster.
+#[test]
+fn a_second_disk_that_the_leader_refuses_takes_part_or_can_be_replaced() {
+    let mut world = erased_before_the_beginning(3, false, &[2], 40);
+    goes_on(&mut world, &[1, 2, 3]);
+    let ReplyBody::Members(all) = ask_leader(&mut world, Ask::Members) else { panic!() };
+    assert!(all.iter().any(|it| it.node == 2 && it.life.is_some()), "{}", told(&world, &[2]));
+}
+
+/// Node 5 meets two founders in one run, and the other two in the next.
+#[test]
+fn three_of_five_go_on_after_crashes_alone() {
+    let mut it = Trouble::new(0, 5, true);
+    let run = |it: &mut Trouble, ids: &[u8], millis| {
+        (1..=5).for_each(|id| if ids.contains(&id) { it.start(id) } else { it.crash(id) });
+        it.world.pass(millis);
+    };
+    for ids in [&[1, 2, 5][..], &[1, 2, 3, 4], &[3, 4, 5], &[], &[1, 2, 3, 4]] {
+        run(&mut it, ids, 2_000);
+    }
+    assert!(it.world.grants(it.world.leader(), 7, 1));
+    run(&mut it, &[1, 2], 2_000);
+    run(&mut it, &[1, 2, 5], 30_000);
+    goes_on(&mut it.world, &[1, 2, 5]);
+}
+
+/// All have met, and the group has served. Node 3 still asks, because its own connections have failed.
+#[test]
+fn an_intact_founder_does_not_end_because_another_is_erased() {
+    let mut world = founders(3, false);
+    (1..=2).for_each(|id| world.cut_one_way(3, id));
+    world.pass(60);
+    world.cut(3, 1..=2);
+    world.pass(3_000);
+    assert!(world.grants(world.leader(), 7, 1));
+    world.start(Of::Raft(3), 2, Computer::new(9));
+    link_only(&mut world, &[(2, 3)]);
+    world.pass(1_000);
+    let (end, computer) = (world[3].stopped.clone(), world.crash(3));
+    world.start(Of::Raft(3), 3, computer);
+    goes_on(&mut world, &[1, 3]);
+    assert_eq!(end, None, "and a restart has helped");
+}

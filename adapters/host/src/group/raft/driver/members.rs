@@ -33,7 +33,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             let member = roster.member(slot);
             member.is_some_and(|member| {
                 // A loopback address was given to a member on the same machine, and leads others nowhere.
-                let is_worse = is_loopback(address) && !is_loopback(member.address);
+                let is_worse = is_loopback(address)
+                    && !is_loopback(member.address)
+                    && member.address != Address::default();
                 member.life != id || member.address == address || is_worse
             })
         };

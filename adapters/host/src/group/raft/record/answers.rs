@@ -9,8 +9,8 @@ use quorate::__private::gate::Misfit;
 use quorate::id::EntryId;
 
 /// Why a founder does not speak to another one.
-const OTHER_FOLDER: &str = "it had another data folder when this node first met it, and that one may have acknowledged writes; start the \
-    other founders, or, if the group was never used, empty the data folders of all founders";
+const OTHER_FOLDER: &str = "it had another data folder when this node first met it, and that one may have acknowledged writes; check that no two \
+    nodes have its id, and start the other founders, or, if the group was never used, empty the data folders of all founders";
 
 impl GroupRecord {
     /// What the answer of a member to the introduction means.
@@ -65,7 +65,6 @@ impl GroupRecord {
         let doubts = disk.filter(|_| accepted == Err(Misfit::TwoNodes));
         self.doubted.extend(doubts.map(|it| (ends.to, (it, false))));
         self.gate.asks_others |= doubts.is_some() != doubted.is_some();
-        self.word_objection(ends.to);
         match accepted {
             Ok(()) => {
                 self.copied.iter_mut().for_each(|it| it.accepted_by(ends.to));

@@ -73,16 +73,7 @@ impl GroupRecord {
                 "node {node} counts this node among the founders of its group, but the configuration file of this node does not \
                  name node {node}; make the files of all founders name the same members"
             ),
-            Some(Objection::TwoNodes) => two_nodes(node),
             Some(Objection::Refused(_)) | None => return,
         });
     }
-}
-
-/// Why a founder does not found a group.
-fn two_nodes(node: NodeId) -> String {
-    format!(
-        "two nodes are node {node} of this group; check the addresses in the configuration files, or give \
-         each group a number of its own"
-    )
 }

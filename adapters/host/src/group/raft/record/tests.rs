@@ -275,14 +275,16 @@ fn a_node_that_others_count_as_a_founder_founds_no_group_without_them() {
 }
 
 #[test]
-fn a_founder_that_meets_two_nodes_of_one_number_founds_nothing() {
+fn a_founder_that_meets_two_nodes_of_one_number_stays_with_the_first() {
     let mut one = node(1, &ALL, None, 7, 50);
     let mut other = node(1, &ALL, None, 8, 30);
     let mut third = node(3, &ALL, None, 7, 40);
     connect(&mut one, &mut third).unwrap();
     assert_eq!(founding(&mut third, 0), Founding::Asks);
     assert!(connect(&mut other, &mut third).is_err());
-    assert!(why(&mut third).contains("two nodes are node 1"));
+    assert!(connect(&mut third, &mut other).is_err());
+    connect(&mut third, &mut one).unwrap();
+    assert_eq!(founding(&mut third, 3), Founding::TakesPart);
 }
 
 #[test]
