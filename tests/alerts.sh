@@ -3,7 +3,9 @@
 # a fault. The metrics of each scene are taken to stay for half an hour. It installs promtool if that is missing.
 # The last line is `alerts: ok`.
 #
-#   tests/alerts.sh PROGRAM        such as target/release/quorate
+#   tests/alerts.sh PROGRAM              such as target/release/quorate
+#   tests/alerts.sh PROGRAM SECONDS      runs each kind of node so long instead, half idle and half under mixed load.
+#                                        No node may log a warning, and no alert may fire on the metrics of that time.
 set -euo pipefail
 program=$(realpath "$1") rules=$(realpath "$(dirname "$0")/../packaging/alerts.yml") home=$(mktemp -d)
 cd "$home"
@@ -16,24 +18,30 @@ fi
 
 # Node N of a group listens on its base + N, its council on base + 10 + N, and HTTP on base + 20 + N.
 first=$((20000 + RANDOM % 12000)) # below the ports that the system gives to outgoing connections
-declare -A pid base=([raft]=$first [council]=$((first + 30)) [hybrid]=$((first + 60)) [tls]=$((first + 90)))
+declare -A pid base=([raft]=$first [council]=$((first + 30)) [hybrid]=$((first + 60)) [tls]=$((first + 90))
+    [cluster]=$((first + 120)) [liars]=$((first + 150)))
+timing='election_timeout_ms = 400'
 at() { echo "127.0.0.1:$((base[$1] + $2))"; }
 files() { # files GROUP NODE...
     local group=$1 number=id n; shift; mkdir "$group"
     [ "$group" != council ] || number=slot
     {
-        [ "$group" != hybrid ] || printf '[consensus_group]\ntolerates = "byzantine"\nelection_timeout_ms = 400\n'
-        [ "$group" != raft ] || printf '[consensus_group]\nelection_timeout_ms = 400\n'
+        case $group in
+            cluster) echo '[groups]' ;;
+            liars) printf '[groups]\noperator = "%s"\n' "$("$program" council key liars/operator)" ;;
+        esac
+        case $group in raft | hybrid | cluster | liars) printf '[consensus_group]\n%s\n' "$timing" ;; esac
+        case $group in hybrid | liars) echo 'tolerates = "byzantine"' ;; cluster) echo 'replication_factor = 3' ;; esac
         [ "$group" != tls ] || printf '[tls]\nidentity = "keys/node-1.pem"\n'
         for n; do
             printf '[[member]]\n%s = %s\naddress = "%s"\n' $number "$n" "$(at "$group" "$n")"
             case $group in
                 council) printf 'key = "%s"\n' "$("$program" council key "$group/$n/key")" ;;
-                hybrid) printf 'key = "%s"\ncouncil = "%s"\n' "$("$program" council key "$group/$n/council/key")" "$(at "$group" $((10 + n)))" ;;
+                hybrid | liars) printf 'key = "%s"\ncouncil = "%s"\n' "$("$program" council key "$group/$n/council/key")" "$(at "$group" $((10 + n)))" ;;
             esac
         done
-        case $group in council | hybrid) printf '[[client]]\nid = 1\nkey = "%s"\n' "$("$program" council key "$group/ann")" ;; esac
-        [ "$group" != hybrid ] || echo 'holder = "ann"'
+        case $group in council | hybrid | liars) printf '[[client]]\nid = 1\nkey = "%s"\n' "$("$program" council key "$group/ann")" ;; esac
+        case $group in hybrid | liars) echo 'holder = "ann"' ;; esac
     } >"$group/members"
     for n; do
         printf '[node]\n%s = %s\nlisten = "%s"\ndata = "%s"\n' $number "$n" "$(at "$group" "$n")" "$n" | cat - "$group/members" >"$group/$n.toml"
@@ -85,6 +93,16 @@ scene() { # scene WHAT GROUP ALERTS NODE...: waits until they do. Before each lo
     echo "== $what: ${2:-no alert}"
 }
 
+create() { # create CLUSTER
+    local as=(--nodes "$(at "$1" 1)"); [ "$1" != liars ] || as=(--config liars/1.toml --key liars/operator)
+    "$program" group create 1-10 --timeout 1m "${as[@]}" >/dev/null
+}
+
+if [ $# = 2 ]; then
+    . "$(dirname "$rules")/../tests/quiet.sh"
+    exit
+fi
+
 files raft 1 2 3
 for n in 1 2 3; do start raft $n; done
 scene "a group with Raft" raft "" 1 2 3
@@ -124,6 +142,27 @@ stop hybrid 3 && start hybrid 3
 scene "one of its members has lied" hybrid MemberLies 1 2 3 4
 stop hybrid 1 2 3 4
 
+files cluster 1 2 3 4 5
+for n in 1 2 3 4 5; do start cluster $n; done
+create cluster
+scene "a cluster" cluster "" 1 2 3 4 5
+stop cluster 5
+scene "one of its nodes is down" cluster "MemberSilent TooFewReplicas" 1 2 3 4
+stop cluster 4
+scene "some of its groups have no quorum" cluster "GroupWithoutQuorum MemberSilent TooFewReplicas" 1 2 3
+stop cluster 1 2 3
+
+files liars 1 2 3 4
+for n in 1 2 3 4; do start liars $n; done
+create liars
+scene "a hybrid cluster" liars "" 1 2 3 4
+stop liars 3 4
+scene "it has no quorum" liars "GroupWithoutQuorum MemberSilent NoByzantineQuorum NoLeader TooFewReplicas" 1 2
+start liars 4 && start liars 3 --lie-after 2
+meanwhile="$program lease migrate db --to ann --for 1s --group 7 --council liars/1.toml --key liars/ann" \
+    scene "a node lies in a group, but not in the directory" liars MemberLies 1 2 4
+stop liars 1 2 3 4
+
 files tls 1
 for days in 15 13; do
     rm -rf tls/keys && "$program" keys tls/keys --nodes 1 --days $days >/dev/null && start tls 1
@@ -133,5 +172,9 @@ done
 
 for name in $(grep -ohE 'quorate_[a-z_]+' "$rules" | sort -u); do
     grep -qE "^($name[ {]|# TYPE $name histogram)" all.metrics || fail "no node has $name, which the alerts use"
+    case $name in # What a single group with Raft has, both clusters have too.
+        *certificate* | *view | *accused | *liar | *_group_* | *clock*) ;;
+        *) for it in cluster liars; do grep -q "^$name[ {]" $it/*.metrics || fail "no node of $it has $name"; done ;;
+    esac
 done
 echo "alerts: ok"

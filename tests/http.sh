@@ -93,6 +93,7 @@ done
 lease markup '<b>bold</b>' && lease "$(printf 'long%.0s' {1..11})" "$(printf 'name%.0s' {1..11})" && echo
 part "the page" 180 python3 "$source/tests/page.py" $((port + 10)) "${processes[@]}" ${pictures:+"$pictures"}
 part "the page with certificates" 120 python3 "$source/tests/page_tls.py" "$program" $((port + 20))
+part "the pages of clusters" 240 python3 "$source/tests/page_cluster.py" "$program" $((port + 40)) 20 ${pictures:+"$pictures"}
 wait "$api" || { cat api.out; exit 1; }
 grep '^== .*: ok' api.out
 echo "http: ok"

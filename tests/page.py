@@ -6,44 +6,10 @@
 Node N answers HTTP on PORT + N, and has the process id PROCESSN. With FOLDER, pictures of the
 page are written there.
 """
-import base64, os, signal, sys, tempfile, time
+import os, signal, sys, tempfile, time
 from urllib.request import Request, urlopen
 
-from browser import Browser, wait_for
-
-# The smallest contrast of any visible text with what is behind it, as WCAG 2 defines it, and the text.
-CONTRAST = """
-const light = color => {
-  const [r, g, b] = color.match(/[\\d.]+/g).map(c => c / 255).map(c => c <= 0.04045 ? c / 12.92 : ((c + 0.055) / 1.055) ** 2.4);
-  return 0.2126 * r + 0.7152 * g + 0.0722 * b;
-};
-const behind = element => {
-  const color = element ? getComputedStyle(element).backgroundColor : "rgb(255, 255, 255)";
-  return /, 0\\)$/.test(color) ? behind(element.parentElement) : color;
-};
-const texts = [...document.body.querySelectorAll("*")].filter(it => it.checkVisibility() && [...it.childNodes].some(
-  node => node.nodeType === Node.TEXT_NODE && node.data.trim()));
-return texts.map(it => {
-  const [low, high] = [light(getComputedStyle(it).color), light(behind(it))].sort((one, other) => one - other);
-  return [(high + 0.05) / (low + 0.05), it.textContent];
-}).sort((one, other) => one[0] - other[0])[0];
-"""
-
-
-def look(browser, name, folder):
-    """Checks that the page can be read on wide and narrow screens, light and dark."""
-    for width, scheme in [(1000, "light"), (1000, "dark"), (360, "light"), (360, "dark")]:
-        browser.show(width, scheme)
-        wide = browser.run("return document.documentElement.scrollWidth")
-        if wide > width:
-            sys.exit(f"page: {name}: {wide} pixels wide on a screen of {width}")
-        contrast, text = browser.run(CONTRAST)
-        if contrast < 4.5:
-            sys.exit(f"page: {name}, {scheme}: a contrast of {contrast:.1f} to 1: {text}")
-        if folder:
-            picture = browser.tell("Page.captureScreenshot", captureBeyondViewport=True)["data"]
-            with open(f"{folder}/{name}-{width}-{scheme}.png", "wb") as file:
-                file.write(base64.b64decode(picture))
+from browser import Browser, look, wait_for
 
 
 def open_beside_leader(browser, port):

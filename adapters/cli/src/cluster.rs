@@ -126,7 +126,7 @@ impl Signed {
     ) -> Result<T, Failure> {
         let config = load(&self.config)?.ok_or_else(|| {
             Failure::Usage(format!(
-                "{}: this is no cluster whose nodes may lie, whose file has [groups] with `operator`; in any other cluster, use --nodes \
+                "{}: this is no cluster whose nodes may lie, whose file has [groups] and `tolerates = \"byzantine\"`; in any other cluster, use --nodes \
                  with `quorate group`, `quorate members` and `quorate leave`",
                 self.config.display()
             ))

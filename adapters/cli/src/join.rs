@@ -65,15 +65,24 @@ pub(crate) fn replace(file: &Path, nodes: &[String], timeout: Duration) -> Verdi
     let (config, settings) = loaded?;
     crate::council::members::refuse_cluster(
         file,
-        "`quorate cluster add` with a new id and a new key, and then `quorate cluster remove`",
+        "`quorate node replace OLD NEW`, with a new id and a new key",
     )?;
+    if matches!(quorate_host::config::cluster::Config::load(file), Ok(Some(_))) {
+        let group = crate::arguments::Group {
+            nodes: nodes.to_vec(),
+            number: 0,
+            timeout,
+            identity: settings.identity,
+        };
+        return crate::groups::replace(config.node.id, false, &group.into());
+    }
     if quorate_host::config::hybrid::Config::load(file)
         .map_err(|error| Failure::Usage(error.to_string()))?
         .is_some()
     {
         return Err(Failure::Usage(format!(
             "{}: in a group that tolerates lying members, a node that lost its data needs a new id and a new key, and takes the \
-             place of the old one with `quorate council members`; if the group was founded with Raft alone, write \
+             place of the old one with `quorate node replace`; if the group was founded with Raft alone, write \
              `tolerates = \"crash\"`",
             file.display()
         )));

@@ -150,7 +150,9 @@ impl Options {
                 .iter()
                 .filter(|it| it.id != config.node.id)
                 .map(|it| it.address.clone());
-            nodes = founders.chain([config.node.advertise.as_ref().unwrap_or(&config.node.listen).clone()]).collect();
+            nodes = founders
+                .chain([config.node.advertise.as_ref().unwrap_or(&config.node.listen).clone()])
+                .collect();
         }
         let number = if is_cluster { 0 } else { config.group.id };
         let group = Group { nodes, number, timeout: self.timeout, identity: self.identity.clone() };

@@ -226,7 +226,7 @@ impl<'a> Node<'a> {
     }
 
     fn not_admitted(&self) -> Failure {
-        let line = "this node is no member yet; add it with `quorate council members`, and start it again or with a longer --timeout";
+        let line = "this node is no member yet; add it with `quorate node add`, and start it again or with a longer --timeout";
         let asker = Asker::new(self.settings.identity.clone());
         no_answer_from(self.flags.join.iter(), GroupId::new(self.config.group.id), &asker, line)
     }

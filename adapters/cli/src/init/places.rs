@@ -3,7 +3,7 @@
 use super::{Options, Tolerates};
 use crate::verdict::Failure;
 use quorate::id::Members;
-use quorate_host::config::address;
+use quorate_host::config::{address, cluster};
 use quorate_host::sorted::SortedSet;
 use std::fmt;
 use std::net::IpAddr;
@@ -86,7 +86,9 @@ pub(super) fn of(options: &Options) -> Result<Vec<Place>, Failure> {
             "--nodes is {count}, but --addresses has {given}; leave out --nodes"
         ));
     }
-    let (fewest, most) = (if has_council { FEWEST_WITH_LIAR } else { 1 }, Members::MOST);
+    let fewest = if has_council { FEWEST_WITH_LIAR } else { 1 };
+    // Further nodes join such a cluster.
+    let most = if options.cluster && !has_council { cluster::NODES } else { Members::MOST };
     if !(fewest..=most).contains(&count) {
         return usage(format!("such a group cannot have {count} nodes; give {fewest} to {most}"));
     }

@@ -54,10 +54,14 @@ impl Folder {
 
     /// Starts a node, and waits until it listens.
     pub(crate) fn start(&mut self, arguments: &str, log: &str) {
+        self.spawn(arguments, log);
+        self.await_line(log, " listens on ");
+    }
+
+    pub(crate) fn spawn(&mut self, arguments: &str, log: &str) {
         let mut node = command(arguments);
         node.current_dir(&self.folder).stdout(Stdio::null());
         self.nodes.push(node.stderr(File::create(self.path(log)).unwrap()).spawn().unwrap());
-        self.await_line(log, " listens on ");
     }
 
     pub(crate) fn await_line(&self, log: &str, text: &str) {

@@ -6,10 +6,11 @@ use crate::program::await_some;
 
 /// Runs `init` for so many nodes, and then every command that it has printed. Each node has an address on loopback that no other
 /// test uses, so the ports above its own are free too.
-fn follow(folder: &mut Folder, count: usize, options: &str) -> Vec<String> {
+pub(crate) fn follow(folder: &mut Folder, count: usize, options: &str) -> Vec<String> {
     let ports = (1..).zip(free_addresses(count));
-    let addresses: Vec<_> =
-        ports.map(|(n, it)| format!("127.{count}.0.{n}:{}", it.port())).collect();
+    let addresses: Vec<_> = ports
+        .map(|(n, it)| format!("127.{}.{}.{n}:{}", it.port() >> 8, it.port() & 255, it.port()))
+        .collect();
     let out = folder.run(&format!("init --addresses {}{options}", addresses.join(","))).done();
     for node in 1..=count {
         let said = folder.run(&format!("check --config node{node}.toml")).done();
@@ -21,6 +22,7 @@ fn follow(folder: &mut Folder, count: usize, options: &str) -> Vec<String> {
             Some((serve, log)) => folder.start(serve, log.trim_end_matches(" &")),
             // An election may be under way.
             None if line.starts_with("status") => assert_ne!(folder.run(line).code, Some(3)),
+            None if line.starts_with("group") => assert_eq!(folder.run(line).code, Some(0)),
             None => said.push(folder.run(line).done()),
         }
     }

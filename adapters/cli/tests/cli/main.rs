@@ -1,6 +1,7 @@
 //! Tests of the `quorate` program as users and scripts run it: its exit codes, its error messages of one
 //! line, and groups of real nodes, each in its own process.
 
+mod advice;
 mod certificates;
 mod clusters;
 mod copies;
@@ -24,6 +25,7 @@ mod jobs;
 mod leases;
 mod long_lists;
 mod members;
+mod node;
 mod node_log;
 mod planted;
 mod program;

@@ -115,7 +115,7 @@ pub(crate) fn among_liars(file: &File, data: &Path) -> Vec<String> {
         ),
         line(
             [("evict_after_ms", group.evict_after_ms.is_some())],
-            "only `quorate council members` removes a member of a group that tolerates lying members; remove it",
+            "only `quorate node remove` removes a member of a group that tolerates lying members; remove it",
         ),
         line(
             limits(file),
@@ -163,7 +163,7 @@ pub(crate) fn in_hybrid_cluster(file: &File) -> Vec<String> {
     let lines = [
         line(
             [("evict_after_ms", evicts)],
-            "nodes may lie, so only the operator removes one, with `quorate cluster remove`; remove it",
+            "nodes may lie, so only the operator removes one, with `quorate node remove`; remove it",
         ),
         line(
             [("zone", file.node.get_ref().zone.is_some())],

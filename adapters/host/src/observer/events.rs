@@ -170,7 +170,7 @@ impl EventLog {
                 self.is_due(now, (Some(by), counter), 1)?;
                 let text = format!(
                     "{} no longer has all log entries up to {matched}, which it had acknowledged: it has lost its disk; \
-                     run `quorate replace` there",
+                     run `quorate node replace` there",
                     name(by)
                 );
                 (Level::Warn, text)

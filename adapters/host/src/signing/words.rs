@@ -9,11 +9,11 @@ use std::fmt::Display;
 /// What to do about a node that has lost its data.
 pub(crate) const REPLACE: &str = "it needs a new id and a new key: empty its data folder, make the key with `quorate council key`, \
     list it and the members in its file, start it with --join, and put it in the place of the old one with \
-    `quorate council members`";
+    `quorate node replace OLD NEW`";
 
 /// Why such a node refuses a request to join or to leave.
 pub(crate) const NO_ROSTER: &str = "this group tolerates lying members, so only its operator changes them; use \
-    `quorate council members`";
+    `quorate node` with --config and --key";
 
 /// The text of an error, with the advice for such a node in the place of that for a Raft group.
 pub(crate) fn with_own_advice(error: &dyn Display) -> String {

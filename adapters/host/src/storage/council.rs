@@ -173,7 +173,7 @@ impl fmt::Display for OpenError {
             Self::Copied(folder) => write!(
                 f,
                 "{} is a copy, so this member may have forgotten its votes; {IF_NEWEST}. Otherwise move the data folder away and \
-                 give the member a new key; with `tolerates = \"byzantine\"` also a new id, by `quorate council members`",
+                 give the member a new key; with `tolerates = \"byzantine\"` also a new id, by `quorate node replace`",
                 folder.display()
             ),
         }

@@ -126,7 +126,7 @@ fn a_first_leader_and_its_only_follower_take_part_after_three_others_have_founde
     world.cuts.clear();
     world.pass(3_000);
     for id in [first, follower] {
-        assert_eq!(world[id].said("so it takes their identity"), 1, "{:#?}", world[id].log);
+        assert_eq!(first_difference(&world, [id, rest[0]]), None);
         assert!(world[id].server.raft().unwrap().commit().number() > 0);
     }
 }

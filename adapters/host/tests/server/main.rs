@@ -41,6 +41,7 @@ mod regions;
 mod renewal;
 mod replacements;
 mod restores;
+mod sick_groups;
 mod signed;
 mod sizes;
 mod slots;

@@ -47,14 +47,11 @@ fn a_node_that_lost_its_log_is_not_sent_to_replace() {
     nodes.kill(11);
     fs::remove_dir_all(nodes.path("data11/node/log")).unwrap();
     let line = nodes.run("serve --config 11.toml").failed(1);
-    assert!(
-        line.contains("quorate council members") && !line.contains("quorate replace"),
-        "{line}"
-    );
+    assert!(line.contains("quorate node") && !line.contains("quorate replace"), "{line}");
 
     fs::remove_dir_all(nodes.path("data12")).unwrap();
     let line = nodes.run(&format!("replace --config 12.toml --join {}", nodes.addresses[&11][0]));
-    assert!(line.failed(2).contains("quorate council members"));
+    assert!(line.failed(2).contains("quorate node"));
     assert!(!nodes.path("data12").exists());
 }
 
@@ -87,7 +84,7 @@ fn leave_names_the_command_that_changes_the_members() {
     let mut nodes = Nodes::new(4, BYZANTINE, "both");
     nodes.start_all("");
     let line = nodes.ask("leave 14").failed(1);
-    assert!(line.contains("quorate council members"), "{line}");
+    assert!(line.contains("quorate node"), "{line}");
 }
 
 #[test]

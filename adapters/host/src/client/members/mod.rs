@@ -25,5 +25,5 @@ pub(crate) const NO_LEADER: &str = "the members of a group with PBFT alone are t
 
 /// Why one of many groups refuses a change of its members.
 pub(crate) const FIXED_CLUSTER: &str = "nodes with many groups cannot change their members one group at a time, because the cluster \
-    chooses the members; let a node join it with `quorate serve --join`, or leave it with `quorate leave N --group 0`. To choose \
+    chooses the members; change its nodes with `quorate node add` and `quorate node remove`. To choose \
     the members yourself, run the application in a single group";

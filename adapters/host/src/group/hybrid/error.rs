@@ -89,7 +89,7 @@ impl fmt::Display for StartError {
                 HOLDERS
             ),
             Self::NoMember => f.write_str(
-                "this node is no member of the group; add it with `quorate council members`, then start it with --join",
+                "this node is no member of the group; add it with `quorate node add`, then start it with --join",
             ),
         }
     }

@@ -79,7 +79,7 @@ pub(crate) fn overruled(file: &Config, seated: &Config) -> Vec<String> {
             }
             return Some(format!(
                 "the group does not list node {id}, so its [[member]] has no effect; delete it, or add the node with `add_member` \
-                 or `quorate council members`"
+                 or `quorate node add`"
             ));
         };
         let listed = seated.council.members.iter().find(|it| usize::from(it.slot) == place)?;

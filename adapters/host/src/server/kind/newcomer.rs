@@ -121,7 +121,7 @@ impl<S: Service<Command: Codec>> Node for Newcomer<S> {
         if io.now.mono >= self.tell_at {
             self.tell_at = io.now.mono.after(TELLS);
             io.warn(format!(
-                "node {} waits to become a member; add it with `quorate council members` or `add_member`. If that is done, check \
+                "node {} waits to become a member; add it with `quorate node add` or `add_member`. If that is done, check \
                  that it reaches a member, and that its configuration has the keys of the founders or of the present members",
                 self.id
             ));

@@ -152,13 +152,14 @@ fn counts<const N: usize>(kind: Kind, names: [&str; N]) -> [bool; N] {
 pub(super) fn metrics(kind: Kind) -> Cell {
     match counts(kind, ["rules", "data_bytes", "groups"]) {
         [true, true, false] => YES,
-        [true, false, true] => Says("of the node, not of each group"),
+        [true, true, true] => Says("of the node, not of each group"),
         other => panic!("{other:?}"),
     }
 }
 
 pub(super) fn metrics_of_syncs(kind: Kind) -> Cell {
-    if counts(kind, ["sync_us_count"]) == [true] { YES } else { Because("no", "does not report") }
+    assert_eq!(counts(kind, ["sync_us_count"]), [true]);
+    YES
 }
 
 pub(super) fn changes_without_quorum(kind: Kind) -> Cell {

@@ -99,8 +99,8 @@ impl<S: Service> Driver<S> {
                 }
             }
             replica::Output::Leading => {
-                it.holds_back = None;
-                let had_leader = it.lost_at.take().is_some();
+                (it.holds_back, it.lost_at) = (None, None);
+                let had_leader = it.applied_at.is_some();
                 if !std::mem::take(&mut it.was_asked) {
                     self.owe(group, STEADY);
                     if had_leader {

@@ -1,0 +1,57 @@
+# The part of `tests/alerts.sh PROGRAM SECONDS` that runs healthy nodes with default settings. KINDS chooses among them.
+half=$(($2 / 2)) timing=
+
+cat >history.py <<'PYTHON'
+"""history.py RULES FOLDER: a test for promtool, in which no alert fires on the metrics NODE.ROUND.scraped, which are 5 s apart."""
+import collections, glob, json, sys
+series, rounds = collections.defaultdict(dict), 0
+for file in glob.glob(sys.argv[2] + "/*.scraped"):
+    node, at, _ = file.split(".")
+    rounds = max(rounds, int(at))
+    for line in open(file):
+        if line.startswith("#"): continue
+        name, value = line.rsplit(None, 1)
+        name, _, labels = name.rstrip("}").partition("{")
+        series[f'{name}{{job="quorate",instance="{node}",{labels}}}'][int(at)] = f"{float(value):f}"
+series = [{"series": name, "values": " ".join(it.get(at, "stale") for at in range(rounds + 1))} for name, it in series.items()]
+# An alert that waits for longer than the run counts too, if it is pending for half a minute.
+expression = 'count_over_time(ALERTS{alertstate="firing"}[1d]) or count_over_time(ALERTS[1d]) > 6'
+check = {"expr": expression, "eval_time": f"{5 * rounds}s", "exp_samples": []}
+test = {"interval": "5s", "input_series": series, "promql_expr_test": [check]}
+json.dump({"rule_files": [sys.argv[1]], "evaluation_interval": "5s", "tests": [test]}, sys.stdout)
+PYTHON
+
+load() { # load KIND: writes, reads and critical commands side by side, in random groups. Each must succeed.
+    local kind=$1 end=$((SECONDS + half)) plain="--nodes $(at "$1" 1)" signed="--council $1/1.toml --key $1/ann" groups=1 words all=()
+    case $kind in cluster | liars) groups=10 ;; council) plain=$signed ;; esac
+    all=("lease acquire own --holder ann --for 2s $plain" "lease list $plain")
+    [ "$kind" = council ] || all+=("data add visits 1 $plain")
+    case $kind in hybrid | liars) all+=("lease acquire db --holder ann --for 2s $signed") ;; esac
+    for words in "${all[@]}"; do
+        while [ $SECONDS -lt $end ]; do
+            "$program" $words --group $((1 + RANDOM % groups)) >/dev/null 2>>"$kind/failures" && echo >>"$kind/done" || true
+            sleep 0.05
+        done &
+    done
+    wait
+}
+
+for kind in ${KINDS:-raft council hybrid cluster liars}; do
+    nodes=(1 2 3 4); [ $kind != council ] || nodes=(0 1 2 3)
+    files $kind "${nodes[@]}"
+    for n in "${nodes[@]}"; do start $kind "$n"; done
+    case $kind in cluster | liars) create $kind ;; esac
+    scene "$kind has started" $kind "" "${nodes[@]}"
+    { sleep $half && load $kind; } & loading=$!
+    for ((round = 0; round < 2 * half / 5; round++)); do
+        for n in "${nodes[@]}"; do curl -fsS -m 20 --noproxy '*' -o "$kind/$n.$round.scraped" "http://$(at $kind $((20 + n)))/metrics"; done
+        sleep 5
+    done
+    wait $loading
+    ! grep -hE ' (WARN|ERROR) ' $kind/*.log || fail "$kind has warned"
+    ! grep . $kind/failures || fail "$kind has failed commands"
+    stop $kind "${nodes[@]}"
+    python3 history.py "$rules" $kind >test.yml && promtool test rules test.yml >said 2>&1 || fail "$kind: $(cat said)"
+    echo "== $kind: quiet for $((2 * half)) s, with $(wc -l <$kind/done) commands"
+done
+echo "alerts: ok"
