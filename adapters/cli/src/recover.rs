@@ -1,6 +1,7 @@
 //! `quorate backup`, `quorate restore` and `quorate recover`: the state of a group in a file, and new groups that begin with
 //! such a state or with what one node still has.
 
+mod among_liars;
 mod certified;
 mod cluster;
 pub(crate) mod one_group;

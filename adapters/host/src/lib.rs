@@ -133,6 +133,11 @@ pub mod __private {
     pub use crate::server::builder::joining_through;
     pub use crate::storage::unmerged::on_platform::merge_commands;
     pub use crate::wire::census::{Census, Condition, GroupHealth, Presence};
+
+    /// Restores one group of a cluster whose nodes may lie.
+    pub mod among_liars {
+        pub use crate::start::certified::one_group::{Restored, Source, certify, restore};
+    }
 }
 
 #[cfg(not(quorate_without_legacy))]

@@ -17,6 +17,13 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         self.checkpoints.iter().any(|it| it.state == state)
     }
 
+    /// The charter of a new group that counts its [generations](Self::generation) from this one, because a lost group has used the earlier ones.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_generation(self, generation: u32) -> Self {
+        Self { generation, ..self }
+    }
+
     /// The charter of a new group whose log begins after this snapshot. All founders need the same one, also after a restart. Each begins
     /// with an empty log, and asks for the snapshot with [`Output::State`](crate::group::Output::State).
     ///

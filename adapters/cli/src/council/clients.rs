@@ -35,9 +35,9 @@ pub(crate) struct Change {
     /// The configuration file of any node.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// The group, if the file is that of a cluster. Each of its groups has its own list.
-    #[arg(long, value_name = "N", default_value = "1", value_parser = crate::arguments::number)]
-    group: u64,
+    /// Change only this group, if the file is that of a cluster [default: all groups, and those that are created later].
+    #[arg(long, value_name = "N",  value_parser = crate::arguments::number)]
+    group: Option<u64>,
     /// The private key file of the operator, made by `quorate council key`.
     #[arg(long, value_name = "FILE")]
     key: PathBuf,
@@ -58,7 +58,19 @@ fn public_key(text: &str) -> Result<PublicKey, String> {
 
 pub(crate) fn run(change: Change) -> Verdict {
     let Change { id, public_key, holder, remove, config, group, key, identity, timeout } = change;
-    if let Some((file, public_key)) = crate::cluster::load(&config)?.zip(public_key)
+    let (cluster, client) = (crate::cluster::load(&config)?, ClientId::new(id.into()));
+    let done = match holder {
+        _ if remove => format!("client {id} is locked out"),
+        Some(holder) => format!("client {id} speaks for {}", plain(holder.as_str())),
+        None => format!("client {id} speaks for no holder"),
+    };
+    if cluster.is_some() && group.is_none() {
+        let signed = crate::cluster::Signed { config, key, identity, timeout };
+        let groups = signed.operate(true, |it| it.set_client(client, public_key, holder))?;
+        return show(&format!("{done}; this holds in all groups ({groups}), and in new ones"));
+    }
+    let group = group.unwrap_or(1);
+    if let Some((file, public_key)) = cluster.zip(public_key)
         && !file
             .directory
             .council
@@ -67,8 +79,8 @@ pub(crate) fn run(change: Change) -> Verdict {
             .any(|it| it.id == u64::from(id) && it.key.parse().ok() == Some(public_key))
     {
         return Err(Failure::Usage(format!(
-            "in a cluster a client connects with the key in the files of the nodes; put this key into [[client]] {id} of all files, and \
-             restart the nodes one after the other first"
+            "a client connects with one key for all groups, and [[client]] {id} of this file does not have this one; leave out --group to \
+             give it the key, and then put it into the file"
         )));
     }
     let _waiting = Waiting::show("waiting for an answer");
@@ -77,7 +89,7 @@ pub(crate) fn run(change: Change) -> Verdict {
             Some(client) => client,
             None => as_operator(&load(&config, "clients")?, &Asker::new(identity), &key, timeout)?,
         };
-    let client = ClientId::new(id.into());
+
     let listing = Listing::new(
         client,
         public_key.map(|it| *it.bytes()),
@@ -86,13 +98,7 @@ pub(crate) fn run(change: Change) -> Verdict {
     );
     let answer = operator.ask::<Rules<Custody>>(&Asked::Command(Decree::List(listing)));
     let refusal = match answer.map(|it| it.1).map_err(|it| failed(&operator, &it)) {
-        Ok(Answered::Done(Decided::Said(Answer::Noted))) => {
-            return show(&match holder {
-                _ if remove => format!("client {id} is locked out"),
-                Some(holder) => format!("client {id} speaks for {}", plain(holder.as_str())),
-                None => format!("client {id} speaks for no holder"),
-            });
-        }
+        Ok(Answered::Done(Decided::Said(Answer::Noted))) => return show(&done),
         Ok(Answered::Done(Decided::Said(Answer::NotAllowed))) => {
             "only the operator may change the clients; add `operator`, the public key, to [consensus_group]"
         }

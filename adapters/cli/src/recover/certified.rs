@@ -55,7 +55,7 @@ impl From<Refusal> for Failure {
     }
 }
 
-fn state() -> State {
+pub(super) fn state() -> State {
     State::new(lease::custody([]).expect("a table without holders is valid"))
 }
 
@@ -63,7 +63,7 @@ fn addresses(file: &hybrid::Config) -> Vec<String> {
     file.node.members.iter().map(|it| it.address.clone()).filter(|it| !it.is_empty()).collect()
 }
 
-fn file_of(folder: &Path, group: GroupId) -> PathBuf {
+pub(super) fn file_of(folder: &Path, group: GroupId) -> PathBuf {
     folder.join(format!("{}.backup", group.number()))
 }
 

@@ -47,8 +47,9 @@ pub(crate) fn run(command: &OneGroup) -> Verdict {
     };
     let group = GroupId::new(lost.group);
     let stopped = Vec::from_iter(lost.stopped.iter().copied().map(NodeId::new));
-    if let Some(_signed) = lost.operator.signed(&lost.nodes) {
-        return Err(Failure::Usage("restore the whole cluster with `quorate restore`".to_owned()));
+    if let Some(signed) = lost.operator.signed(&lost.nodes) {
+        let file = if let OneGroup::Restore { file, .. } = command { Some(&**file) } else { None };
+        return super::among_liars::run(&signed, (group, backup.as_ref().zip(file)), &stopped);
     }
     // Without a key, the cluster tolerates only crashes.
     super::refound::run(&lost.nodes, (group, backup.as_ref()), &stopped)

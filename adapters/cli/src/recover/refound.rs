@@ -5,6 +5,7 @@ use crate::groups::Nodes;
 use crate::output::{Waiting, plain, readable, show};
 use crate::verdict::{Failure, Verdict};
 use quorate::id::{GroupId, NodeId};
+use quorate::lease::Table;
 use quorate::time::Wall;
 use quorate_host::__private::{Exchange, refound, replica_in};
 use quorate_host::client::session;
@@ -89,7 +90,11 @@ pub(super) fn run(
 /// Names the leases in a state, also those that have run out by it: the lost entries may have renewed them.
 fn show_leases(backup: &Backup) -> Verdict {
     let Ok(replica) = replica_in(backup, state(StateLimits::default())) else { return Ok(()) };
-    replica.state().first().list("", None).try_for_each(|(scope, it)| {
+    show_held(replica.state().first())
+}
+
+pub(super) fn show_held(table: &Table) -> Verdict {
+    table.list("", None).try_for_each(|(scope, it)| {
         show(&format!(
             "may still be held: {} by {} with token {}, for {} after its last renewal",
             plain(scope.as_str()),

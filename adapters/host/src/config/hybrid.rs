@@ -56,6 +56,8 @@ pub struct Config {
     pub unused: Vec<String>,
     /// The removed members whose tables still have `council` and `key`. They count until this node has learned of the removal.
     pub(crate) removed: Vec<Member>,
+    /// The clients that come from the directory of a cluster and not from the file, in rising order.
+    pub(crate) of_cluster: Vec<ClientId>,
     pub(crate) source: Source,
     /// The node's key, if it is in no file.
     pub(crate) keys: Option<Keys>,
@@ -225,6 +227,7 @@ pub(super) fn read(
         source,
         keys: None,
         is_seated: false,
+        of_cluster: Vec::new(),
     }))
 }
 

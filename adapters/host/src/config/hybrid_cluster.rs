@@ -103,6 +103,7 @@ impl Config {
             source: Source::none(),
             keys: None,
             is_seated: true,
+            of_cluster: Vec::new(),
         }
     }
 }

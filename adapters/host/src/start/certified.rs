@@ -4,6 +4,8 @@
 //! Every founder of the new group restores the same backup, with the same [`Position`]. The founders need new keys, because the
 //! signatures of the former group must not count in the new one.
 
+pub(crate) mod one_group;
+
 use super::restored::{self, First};
 use crate::client::hybrid_cluster::plan::{Nodes, plan};
 use crate::config::cluster::NODES;
@@ -151,7 +153,7 @@ impl Trust {
         backup: &Backup,
     ) -> Result<Backup, Refusal> {
         let outcome = match self.site(group) {
-            Some(site) => checked::<S>(backup, Signers::Only(&site.trusted())),
+            Some(site) => site.checked::<S>(backup),
             None if self.cluster.is_some() => {
                 Err("is of a group that the directory lacks".to_owned())
             }
@@ -333,6 +335,7 @@ fn directory_of(new: &hybrid_cluster::Config, former: &Directory) -> Result<Dire
     let nodes = file.council.members.iter().filter_map(node).collect();
     let mut directory =
         Directory { version: 1, nodes, removed: former.removed.clone(), ..Directory::default() };
+    directory.annex.clients.clone_from(&former.annex.clients);
     let nodes = Nodes {
         staying: founders(file),
         answering: founders(file),

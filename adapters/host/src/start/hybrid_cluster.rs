@@ -21,7 +21,7 @@ use crate::group::raft::driver::Driver;
 use crate::service::Service;
 use crate::service::rules::Policy;
 use crate::signing::words::Names;
-use crate::signing::{Keys, NotMine};
+use crate::signing::{Keys, NotMine, state_digest};
 use crate::sorted::SortedMap;
 use crate::storage::asides::Records;
 use crate::storage::clock_file::ClockWatch;
@@ -32,6 +32,7 @@ use crate::storage::records::Outbox;
 use crate::storage::shared_log::{SharedLog, options};
 use crate::storage::store::{self, OpenError};
 use crate::wire::protocol::LogWrite;
+use quorate::StateMachine as _;
 use quorate::codec::Codec;
 use quorate::group::{Group, degraded};
 use quorate::id::{EntryId, GroupId, Incarnation, Index, Members, NodeId};
@@ -167,6 +168,8 @@ pub(crate) struct Seat<'a> {
     pub(crate) since: Index,
     /// The first state, if the group was created in a restored cluster.
     pub(crate) blank: Option<&'a [u8]>,
+    /// The first charter, if the group alone was restored, and the first state unless the other members have a later one.
+    pub(crate) restored: Option<(&'a [u8], Option<&'a [u8]>)>,
 }
 
 fn decode<T: DeserializeOwned>(records: &[Vec<u8>]) -> Option<Vec<T>> {
@@ -200,12 +203,16 @@ pub(crate) fn recover<S: Service<Command: Codec>>(
     let book = book_with((members, names), config, (own.id, own.address), stored.applied);
     let blank = || seat.blank.map(|it| First { rules, snapshot: it.to_vec() });
     let first = own.restored.remove(&id).or_else(blank).filter(|_| generation.number() == 0);
-    let charter = first.as_ref().map_or_else(
+    let mut charter = first.as_ref().map_or_else(
         || Ok(Rules::beginning_with(members, &own.limits, rules)),
         |it| it.charter(members, &own.limits),
     )?;
+    let restored = seat.restored.filter(|_| generation.is_first());
+    if let Some((bytes, _)) = restored {
+        charter.restore(bytes).map_err(|_| StartError::Record)?;
+    }
     let mut council = council((own, seat), stored, charter).map_err(StartError::Council)?;
-    council.origin = first.as_ref().map(First::digest);
+    council.origin = first.as_ref().map(First::digest).or(restored.map(|it| state_digest(it.0)));
     if is_new || is_empty {
         council
             .doubt_node(is_new)
@@ -222,7 +229,7 @@ pub(crate) fn recover<S: Service<Command: Codec>>(
 
     let inner = GroupCore::new(group, generation, config.ids())
         .calling(names.0.clone())
-        .restored(first.map(|it| it.snapshot));
+        .restored(first.map(|it| it.snapshot).or_else(|| restored?.1.map(<[u8]>::to_vec)));
     let driver = Driver::new(&config.node, Degradable { inner, alone }, book);
     let recovered = Recovered { config, names, driver, council, lifecycle, accepted };
     Ok(ServedMember::start(now, recovered, Some(own.clock.clone())))

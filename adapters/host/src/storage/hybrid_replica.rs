@@ -35,21 +35,25 @@ mod part {
 }
 
 /// The node's copy of the directory.
-pub(crate) const DIRECTORY: Key = key(GroupId::ZERO, Slot::new(u8::MAX), (part::DIRECTORY, 0));
+pub(crate) const DIRECTORY: Key = key(GroupId::ZERO, (Slot::new(u8::MAX), 0), (part::DIRECTORY, 0));
 
 /// A kind of list, and which of them.
 type List = (u8, u64);
 
-/// The slot is in the key, so a replica that returns to a node finds nothing of an earlier one in another slot.
-const fn key(group: GroupId, slot: Slot, (part, number): List) -> Key {
-    (group, (slot.number() as u64) << 56 | (part as u64) << 48 | number)
+/// The slot of a replica, and how often its group was restored before. That has 12 bits.
+pub(crate) type Place = (Slot, u32);
+
+/// The place is in the key, so a replica that returns to a node finds nothing of an earlier one in another place.
+const fn key(group: GroupId, (slot, life): Place, (part, number): List) -> Key {
+    (group, (slot.number() as u64) << 56 | (part as u64) << 48 | (life as u64) << 36 | number)
 }
 
 /// Divides records by the replicas that have written them.
-pub(crate) fn by_replica(records: Records) -> SortedMap<(GroupId, Slot), Records> {
+pub(crate) fn by_replica(records: Records) -> SortedMap<(GroupId, Place), Records> {
     let mut all = SortedMap::<_, Records>::new();
     for (key, list) in records.into_iter().filter(|it| it.0 != DIRECTORY) {
-        all.entry((key.0, Slot::new((key.1 >> 56) as u8))).or_default().insert(key, list);
+        let place = (Slot::new((key.1 >> 56) as u8), (key.1 >> 36) as u32 & 0xfff);
+        all.entry((key.0, place)).or_default().insert(key, list);
     }
     all
 }
@@ -92,7 +96,7 @@ pub(crate) struct Stored {
 /// Turns the tasks of one replica into records.
 pub(crate) struct Store {
     group: GroupId,
-    slot: Slot,
+    pub(crate) place: Place,
     /// The lists that exist, each with its generation and its position if it has these.
     lists: SortedMap<List, (u32, u64)>,
     /// Whether the records have changes that were taken without a quorum.
@@ -109,13 +113,13 @@ fn with_head(head: &impl Serialize, bytes: &[u8]) -> Vec<u8> {
 }
 
 impl Store {
-    /// Reads the records of the replica at this slot. `None` if another program has written them.
-    pub(crate) fn open(group: GroupId, slot: Slot, records: Records) -> Option<(Self, Stored)> {
+    /// Reads the records of the replica at this place. `None` if another program has written them.
+    pub(crate) fn open(group: GroupId, place: Place, records: Records) -> Option<(Self, Stored)> {
         let (mut lists, mut it) = (SortedMap::new(), Stored::default());
         for ((_, number), mut records) in
-            by_replica(records).remove(&(group, slot)).unwrap_or_default()
+            by_replica(records).remove(&(group, place)).unwrap_or_default()
         {
-            let (list, mut place) = (((number >> 48) as u8, number & ((1 << 48) - 1)), (0, 0));
+            let (list, mut place) = (((number >> 48) as u8, number & ((1 << 36) - 1)), (0, 0));
             match list.0 {
                 part::LOG => it.log = records,
                 part::DIVERGENCE => it.divergence = records,
@@ -165,11 +169,7 @@ impl Store {
             lists.insert(list, place);
         }
         let has_unmerged = it.divergence.first().is_some_and(|it| are_unmerged(it));
-        Some((Self { group, slot, lists, has_unmerged }, it))
-    }
-
-    pub(crate) const fn slot(&self) -> Slot {
-        self.slot
+        Some((Self { group, place, lists, has_unmerged }, it))
     }
 
     fn write(
@@ -180,7 +180,7 @@ impl Store {
         record: Vec<u8>,
     ) {
         self.lists.insert(list, place);
-        journal.write(key(self.group, self.slot, list), replaces, record);
+        journal.write(key(self.group, self.place, list), replaces, record);
     }
 
     fn set(&mut self, journal: &mut Journal, list: List, record: Vec<u8>) {
@@ -198,7 +198,7 @@ impl Store {
         let meant = self.lists.iter().filter(|(list, place)| is_meant(list.0, **place));
         for list in Vec::from_iter(meant.map(|it| *it.0)) {
             self.lists.remove(&list);
-            journal.write(key(self.group, self.slot, list), true, Vec::new());
+            journal.write(key(self.group, self.place, list), true, Vec::new());
         }
     }
 

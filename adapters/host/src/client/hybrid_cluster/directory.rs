@@ -235,11 +235,9 @@ impl<S: Service<Command: Codec>> Client<S> {
         number: u64,
         answer: Option<String>,
     ) {
-        if self
-            .round
-            .as_ref()
-            .is_some_and(|it| it.node.as_ref() == Some(from) && it.number == number)
-        {
+        if self.round.as_ref().is_some_and(|it| {
+            it.node.as_ref().map(|it| it.key) == Some(from.key) && it.number == number
+        }) {
             self.end_question(now, answer);
         }
     }

@@ -6,6 +6,7 @@ use crate::client::signed::batch::Batch;
 use crate::client::signed::{Call, Caller};
 use crate::client::waiting::time_left;
 use crate::config::council::Config;
+use crate::group::hybrid_cluster::annex::life_of;
 use crate::group::hybrid_cluster::wire::ToNode;
 use crate::service::Service;
 use crate::signing::{Keys, PublicKey, Reply};
@@ -98,6 +99,9 @@ impl Lane {
         // The keys of the clients take long to read, and no reply needs them.
         council.clients.clear();
         self.calls.retain(|it| matches!(it, Call::Done(_)));
+        if self.generation.map(life_of) != Some(life_of(generation)) {
+            self.caller.iter_mut().for_each(|it| it.forget_group(&mut self.calls));
+        }
         let followed = match &mut self.caller {
             Some(caller) => caller.follow(now, &council, &mut self.calls),
             None => {
@@ -126,8 +130,10 @@ impl Lane {
 
     pub(super) fn hear<S: Service>(&mut self, now: Now, from: &Endpoint, reply: Reply) {
         // A node answers only in its own name.
-        if let Some(caller) =
-            self.caller.as_mut().filter(|_| self.members.get(&reply.from) == Some(from))
+        if let Some(caller) = self
+            .caller
+            .as_mut()
+            .filter(|_| self.members.get(&reply.from).map(|it| it.key) == Some(from.key))
         {
             caller.hear::<S>(now, reply, &mut self.calls);
         }
@@ -141,7 +147,10 @@ impl Lane {
         self.queue = rest;
         let (what, why) = match self.caller {
             Some(_) => ("the group", BEHIND),
-            None => ("the directory", "has not said which nodes have the group"),
+            None => (
+                "the directory",
+                "has not said which nodes have the group, or does not take this key",
+            ),
         };
         self.ended.extend(late.into_iter().map(|it| it.not_sent(what, why)));
         let sent = self.current.iter_mut().flat_map(|it| &mut it.1);

@@ -312,7 +312,19 @@ impl<S: Service<Command: Codec>> Client<S> {
         self.tick(transport.now());
     }
 
+    /// The address that the directory lists for a node, if the file has another. Either may be old, or work only on some machines.
+    fn other_address(&self, of: &Endpoint) -> Option<Endpoint> {
+        let address =
+            &self.directory.as_ref()?.nodes.values().find(|it| it.key == of.key)?.addresses[1];
+        (*address != of.address).then(|| Endpoint { address: address.clone(), key: of.key })
+    }
+
     fn send(&mut self, to: Endpoint, group: GroupId, what: &ToNode) {
+        self.other_address(&to).into_iter().for_each(|it| self.send_only(it, group, what));
+        self.send_only(to, group, what);
+    }
+
+    fn send_only(&mut self, to: Endpoint, group: GroupId, what: &ToNode) {
         // A request that is too long was refused before.
         let _ = frame::encode(frame::Kind::Request, DIRECTORY, &(group, what))
             .map(|it| self.frames.entry(to).or_default().extend(it));

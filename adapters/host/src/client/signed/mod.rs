@@ -223,6 +223,18 @@ impl Caller {
         Ok(())
     }
 
+    /// The group was restored, and remembers no request. A command that was sent ends, because the restored state may have its effect.
+    pub(crate) fn forget_group(&mut self, out: &mut Vec<Call>) {
+        (self.seen, self.answered_at, self.batches) =
+            (Index::ZERO, None, batch::Support::default());
+        if self.pending.take_if(|it| it.kind == Kind::Command && it.signed.is_some()).is_some() {
+            let Group { members, resend, give_up, .. } = self.group;
+            self.machine =
+                Client::new(broadcast::Config { members, first: self.number, resend, give_up });
+            out.push(Call::Done(Outcome::Unknown));
+        }
+    }
+
     /// Asks for the last number again, if a command must wait for more answers. Returns whether it has.
     fn insist(&mut self, now: Now, out: &mut Vec<Call>) -> bool {
         let liars = quorum::liars(self.group.members.len());

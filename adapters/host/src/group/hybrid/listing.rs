@@ -11,14 +11,14 @@ use quorate::lease::Name;
 /// The most differences that a node names one by one.
 const NAMED: usize = 8;
 
-/// The key and the holder of each `[[client]]`.
-pub(crate) struct Tables(SortedMap<ClientId, (PublicKey, Option<Name>)>);
+/// The key and the holder of each `[[client]]`, and [`Config::of_cluster`]. No file is to blame for a difference in these.
+pub(crate) struct Tables(SortedMap<ClientId, (PublicKey, Option<Name>)>, pub(super) Vec<ClientId>);
 
 impl Tables {
     pub(crate) fn of(config: &Config) -> Self {
         let holders: SortedMap<_, _> = config.holders.iter().copied().collect();
         let table = |(client, key)| (client, (key, holders.get(&client).copied()));
-        Self(config.clients().map(table).collect())
+        Self(config.clients().map(table).collect(), config.of_cluster.clone())
     }
 
     /// The first clients that the group lacks. Client zero follows the last one.
@@ -35,7 +35,9 @@ impl Tables {
 
     /// Where the file differs from the group, in lines that say what to do.
     pub(super) fn differences(&self, listed: &Clients) -> Vec<String> {
-        let in_file = self.0.iter().filter_map(|(client, table)| match listed.get(*client) {
+        let is_own = |client: &ClientId| self.1.binary_search(client).is_err();
+        let own = self.0.iter().filter(|it| is_own(it.0));
+        let in_file = own.filter_map(|(client, table)| match listed.get(*client) {
             Some(it) => difference(client.number(), *table, it),
             None => listed.is_complete().then(|| {
                 format!(
@@ -45,8 +47,9 @@ impl Tables {
                 )
             }),
         });
-        let deleted =
-            listed.iter().filter(|it| !it.1.is_from_operator && !self.0.contains_key(&it.0));
+        let deleted = listed
+            .iter()
+            .filter(|it| !it.1.is_from_operator && !self.0.contains_key(&it.0) && is_own(&it.0));
         let deleted = deleted.map(|(client, _)| {
             let id = client.number();
             format!(

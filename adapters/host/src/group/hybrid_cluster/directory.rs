@@ -5,6 +5,7 @@
 
 pub use crate::group::cluster::directory::{DIRECTORY, Response};
 
+use super::annex::{Amendment, Annex, Life, life_of};
 use crate::config::cluster::NODES;
 use crate::config::hybrid_cluster::{CLERK, LEAST};
 use crate::group::cluster::directory::RANGES;
@@ -56,6 +57,20 @@ pub struct Placement {
 }
 
 impl Placement {
+    /// That of a new group on these nodes.
+    pub(super) fn founded(group: GroupId, founders: Members) -> Self {
+        let (mut seats, count) = (Vec::from_iter(founders.iter()), founders.len());
+        // Primaries and leaders follow from the slots, so each node gets its share.
+        seats.rotate_left(group.number() as usize % count.max(1));
+        Self {
+            seats,
+            founders: count as u8,
+            generation: 0,
+            members: Members::first(count),
+            next: None,
+        }
+    }
+
     /// The node at a slot of the group.
     pub(crate) fn node_at(&self, slot: Slot) -> Option<Slot> {
         self.seats.get(slot.position()).copied()
@@ -107,7 +122,9 @@ impl Placement {
                 None => it.seats.push(to),
             }
         }
-        let is_due = generation == self.generation && self.next.is_none();
+        let is_due = generation == self.generation
+            && self.next.is_none()
+            && generation.checked_add(1).map(life_of) == Some(life_of(generation));
         (is_due && next != self.members && (LEAST..=NODES).contains(&next.len()))
             .then_some(Self { next: Some(next), ..it })
     }
@@ -148,6 +165,8 @@ pub enum Command {
     MoveAgain(Vec<Move>),
     /// The moves that began in these generations of these groups will never end. It needs rules 7.
     Cancel(Vec<(GroupId, u32)>),
+    /// Change a client or an address, or restore a group. It needs rules 7.
+    Amend(Amendment),
 }
 
 impl Codec for Command {
@@ -169,6 +188,8 @@ pub enum Query {
     After(GroupId),
     /// Everything.
     All,
+    /// How a group was restored. It needs rules 7.
+    Life(GroupId),
 }
 
 /// The answer to a [`Query`].
@@ -180,6 +201,8 @@ pub enum Answer {
     Groups(Vec<(GroupId, GroupId)>),
     /// Everything.
     All(Directory),
+    /// Its seats, how it was last restored, and whether that is finished.
+    Life(Option<Placement>, Option<Life>, bool),
 }
 
 /// The state of group 0.
@@ -198,6 +221,9 @@ pub struct Directory {
     /// with the same number after its backup, so the fencing tokens must not begin at zero. Clients do not get these.
     #[serde(skip)]
     pub(crate) blanks: BTreeMap<u8, Vec<u8>>,
+    /// Clients do not get this either. It is stored after the blanks, unless it is empty.
+    #[serde(skip)]
+    pub(crate) annex: Box<Annex>,
 }
 
 fn done(changed: usize) -> Response {
@@ -213,15 +239,33 @@ impl Directory {
     /// The copy that a node stores.
     pub(crate) fn to_copy(&self) -> Vec<u8> {
         // Encoding into memory cannot fail.
-        postcard::to_stdvec(&(self, &self.blanks)).unwrap_or_default()
+        let bytes = match self.has_annex() {
+            true => postcard::to_stdvec(&(self, &self.blanks, &self.annex)),
+            false => postcard::to_stdvec(&(self, &self.blanks)),
+        };
+        bytes.unwrap_or_default()
+    }
+
+    fn has_annex(&self) -> bool {
+        *self.annex != Annex::default()
+    }
+
+    pub(super) fn may_found(&self, founders: Members) -> bool {
+        (LEAST..=NODES).contains(&founders.len())
+            && founders.iter().all(|it| self.nodes.contains_key(&it))
     }
 
     /// Reads such a copy. One of an earlier program ends before the blanks.
     pub(crate) fn from_copy(bytes: &[u8]) -> Option<Self> {
         let (it, rest) = postcard::take_from_bytes::<Self>(bytes).ok()?;
-        let blanks =
-            if rest.is_empty() { BTreeMap::new() } else { postcard::from_bytes(rest).ok()? };
-        Some(Self { blanks, ..it })
+        let (blanks, rest) = if rest.is_empty() {
+            Default::default()
+        } else {
+            postcard::take_from_bytes(rest).ok()?
+        };
+        let annex =
+            if rest.is_empty() { Box::default() } else { postcard::from_bytes(rest).ok()? };
+        Some(Self { blanks, annex, ..it })
     }
 
     fn list(&mut self, nodes: &[(Slot, Node)], may_reuse: bool) -> Response {
@@ -246,9 +290,7 @@ impl Directory {
         let new: BTreeMap<_, _> =
             groups.iter().copied().filter(|it| !self.groups.contains_key(&it.0)).collect();
         let is_valid = |(group, founders): (&GroupId, &Members)| {
-            (1..=HIGHEST).contains(&group.number())
-                && (LEAST..=NODES).contains(&founders.len())
-                && founders.iter().all(|it| self.nodes.contains_key(&it))
+            (1..=HIGHEST).contains(&group.number()) && self.may_found(*founders)
         };
         if let Some(group) = new.keys().find(|it| self.removed.contains(it)) {
             return Response::WasRemoved(*group);
@@ -257,19 +299,7 @@ impl Directory {
         } else if self.groups.len() + new.len() > MOST {
             return Response::TooMany;
         }
-        for (group, founders) in &new {
-            let (mut seats, count) = (Vec::from_iter(founders.iter()), founders.len());
-            // Primaries and leaders follow from the slots, so each node gets its share.
-            seats.rotate_left(group.number() as usize % count);
-            let placement = Placement {
-                seats,
-                founders: count as u8,
-                generation: 0,
-                members: Members::first(count),
-                next: None,
-            };
-            self.groups.insert(*group, placement);
-        }
+        self.groups.extend(new.iter().map(|(group, it)| (*group, Placement::founded(*group, *it))));
         done(new.len())
     }
 
@@ -280,6 +310,8 @@ impl Directory {
         let before = self.removed.len();
         self.removed.extend(self.groups.range(first..=last).map(|it| *it.0));
         self.groups.retain(|it, _| !(first..=last).contains(it));
+        self.annex.lives.retain(|it, _| self.groups.contains_key(it));
+        self.annex.states.retain(|it, _| self.groups.contains_key(it));
         done(self.removed.len() - before)
     }
 
@@ -315,10 +347,12 @@ impl StateMachine for Directory {
         if client != CLERK || !at.is_certified() {
             return Response::Invalid;
         }
-        self.version += 1;
+        // Each node stores each version, and none acts on a part of a state.
+        self.version += u64::from(!matches!(command, Command::Amend(Amendment::Stage(..))));
         let may_reuse = Self::rules_needed_by(command) >= REUSING;
         match command {
             Command::List(nodes) | Command::ListAgain(nodes) => self.list(nodes, may_reuse),
+            Command::Amend(amendment) => self.amend(amendment),
             Command::Create(groups) => self.create(groups),
             Command::Remove(first, last) => self.remove(*first, *last),
             Command::Move(moves) | Command::MoveAgain(moves) => {
@@ -331,21 +365,29 @@ impl StateMachine for Directory {
 
     fn rules_needed_by(command: &Command) -> RulesNumber {
         match command {
-            Command::ListAgain(_) | Command::MoveAgain(_) | Command::Cancel(_) => REUSING,
+            Command::ListAgain(_)
+            | Command::MoveAgain(_)
+            | Command::Cancel(_)
+            | Command::Amend(_) => REUSING,
             _ => RulesNumber::FIRST,
         }
     }
 
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         encode(self, sink)?;
+        if self.has_annex() {
+            encode(&self.blanks, sink)?;
+            return encode(&self.annex, sink);
+        }
         if self.blanks.is_empty() { Ok(()) } else { encode(&self.blanks, sink) }
     }
 
     fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
         let Serde(it) = Serde::decode(&mut bytes)?;
-        let blanks =
-            if bytes.is_empty() { BTreeMap::new() } else { decode_all::<Serde<_>>(bytes)?.0 };
-        *self = Self { blanks, ..it };
+        let blanks = if bytes.is_empty() { BTreeMap::new() } else { Serde::decode(&mut bytes)?.0 };
+        let annex =
+            if bytes.is_empty() { Box::default() } else { decode_all::<Serde<_>>(bytes)?.0 };
+        *self = Self { blanks, annex, ..it };
         Ok(())
     }
 }
@@ -357,7 +399,14 @@ impl Service for Directory {
     const KIND: &'static str = "directory among liars";
 
     fn answer(&self, query: &Query) -> Answer {
-        let Query::After(after) = query else { return Answer::All(self.clone()) };
+        let after = match query {
+            Query::After(after) => after,
+            Query::All => return Answer::All(self.clone()),
+            Query::Life(it) => {
+                let (placement, life, is_settled) = self.about(*it);
+                return Answer::Life(placement.cloned(), life.cloned(), is_settled);
+            }
+        };
         let groups = Vec::from_iter(self.groups.keys().copied().filter(|it| it > after));
         let ranges = groups.chunk_by(|one, next| one.number() + 1 == next.number());
         Answer::Groups(
@@ -373,7 +422,7 @@ impl Service for Directory {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::generation::group_of;
+    use crate::wire::generation::{group_of, is_generation_of};
 
     /// Two councils have one number only if the difference of their generations adds that of their groups. A million changes of the
     /// members are one every ten minutes for 19 years.
@@ -381,5 +430,8 @@ mod tests {
     fn no_two_councils_sign_under_one_number() {
         let added = |generations| group_of(GroupId::ZERO, generations).number();
         assert!((1..=1_000_000).map(added).all(|it| it.min(it.wrapping_neg()) > HIGHEST));
+        // Restored groups use all generations.
+        let meets = |it| is_generation_of(DIRECTORY, it) || is_generation_of(it, DIRECTORY);
+        assert!(!(1..=HIGHEST).map(GroupId::new).any(meets));
     }
 }

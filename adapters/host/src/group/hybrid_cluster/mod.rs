@@ -12,7 +12,10 @@
 //! - **K5** The command that creates a group names its founders, and their seats are never given again: `Site::founders`.
 //! - **K6** A request, or the silence of its leader's node, wakes a quiesced member: `ScheduledMember::watch` in the server. So Raft may let an idle
 //!   group quiesce.
+//! - **K7** A restored group signs, sends and stores under generations that it has never had: `Placement::next_life`.
+//! - **K8** Its replicas start only when each former one has ended durably, or is declared stopped: `Life::is_open`.
 
+pub(crate) mod annex;
 pub mod directory;
 pub(crate) mod site;
 #[doc(hidden)]

@@ -1,9 +1,14 @@
 //! A group of a cluster as a hybrid group: its configuration follows from the directory and from the file.
 
+use super::annex::Life;
 use super::directory::{Directory, Node, Placement};
 use crate::config::{hybrid, hybrid_cluster};
+use crate::group::hybrid::certified_backup::{Signers, checked};
 use crate::group::hybrid::council_of;
+use crate::service::Service;
 use crate::signing::words::Names;
+use crate::storage::backup::Backup;
+use quorate::codec::Codec;
 use quorate::id::{GroupId, Members, Slot};
 
 /// One group, with all its seats.
@@ -16,15 +21,26 @@ pub(crate) struct Site {
     pub(crate) names: Names,
     /// Its entry in [`Directory::blanks`].
     pub(crate) blank: Option<Vec<u8>>,
+    /// How it was restored, if it was, and its first state while the directory has that.
+    pub(crate) life: Option<Life>,
+    pub(crate) state: Option<Vec<u8>>,
 }
 
 /// The addresses of a node. Those in the file count first, because an address may work only on some machines.
-pub(crate) fn addresses<'a>(file: &'a hybrid_cluster::Config, node: &'a Node) -> [&'a str; 2] {
+pub(crate) fn addresses<'a>(
+    file: &'a hybrid_cluster::Config,
+    directory: &Directory,
+    node: &'a Node,
+) -> [&'a str; 2] {
     let (file, key) = (&file.directory, node.key.to_string());
     let council = file.council.members.iter().find(|it| it.key.eq_ignore_ascii_case(&key));
     let own = file.node.members.iter().find(|it| it.id == node.id.number()).zip(council);
-    own.map_or(node.addresses.each_ref().map(String::as_str), |(own, council)| {
-        [&own.address, &council.address]
+    let [first, second] = node.addresses.each_ref().map(String::as_str);
+    own.map_or([first, second], |(own, council)| {
+        [
+            directory.unless_left(node, &own.address, first),
+            directory.unless_left(node, &council.address, second),
+        ]
     })
 }
 
@@ -39,9 +55,16 @@ impl Site {
         let placement = directory.groups.get(&group)?.clone();
         let nodes =
             placement.seats.iter().map(|it| directory.nodes.get(it)).collect::<Option<Vec<_>>>()?;
-        let config = file.of_group(group, nodes.iter().map(|it| (addresses(file, it), it.key)), me);
+        let mut config = file.of_group(
+            group,
+            nodes.iter().map(|it| (addresses(file, directory, it), it.key)),
+            me,
+        );
+        directory.give_clients(&mut config);
         Some(Self {
             config,
+            life: directory.annex.lives.get(&group).cloned(),
+            state: directory.annex.states.get(&group).cloned(),
             blank: directory.blanks.get(&placement.founders).cloned(),
             placement,
             names: Names(nodes.iter().map(|it| it.id.number()).collect()),
@@ -65,6 +88,18 @@ impl Site {
     /// both the present generation and the next one. The keys of former members count no longer.
     pub(crate) fn trusted(&self) -> hybrid::Config {
         self.with(self.placement.generation, self.placement.members)
+    }
+
+    /// As [`checked`], for a backup of the present life. The same nodes may have signed states of an earlier one.
+    pub(crate) fn checked<S: Service<Command: Codec>>(
+        &self,
+        backup: &Backup,
+    ) -> Result<Backup, String> {
+        let backup = checked::<S>(backup, Signers::Only(&self.trusted()))?;
+        if self.life.as_ref().is_some_and(|it| backup.last.index < it.at) {
+            return Err("is from before the group was restored; take a new one".to_owned());
+        }
+        Ok(backup)
     }
 
     /// The configuration for a search: only the seats that have a replica have an address.

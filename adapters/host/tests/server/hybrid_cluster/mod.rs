@@ -1,5 +1,6 @@
 //! Clusters whose nodes may lie: their groups are created, take all three kinds of command, and move.
 
+mod annex;
 mod batches;
 mod clock_steps;
 mod life;

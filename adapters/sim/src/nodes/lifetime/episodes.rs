@@ -34,6 +34,9 @@ impl Deployment {
             6 if !self.has_liar() => self.abandon_newcomer()?,
             7 => self.remove_stranger()?,
             8 => self.change_groups()?,
+            9 if kind == Kind::HybridCluster && self.settings.nodes == 5 && !self.has_liar() => {
+                self.lose_signed_groups()?
+            }
             9 if kind == Kind::Raft && self.settings.merges => self.restore_and_merge()?,
             10 | 11 if kind == Kind::Cluster => self.lose_groups()?,
             _ => return Ok(()),

@@ -4,6 +4,7 @@
 //! interrupted. Then the faults end, and the command must succeed. Some rounds begin with an [episode](episodes). One tenant holds a
 //! lease throughout, and renews it in each round.
 
+mod among_liars;
 mod commands;
 mod episodes;
 mod lost_groups;

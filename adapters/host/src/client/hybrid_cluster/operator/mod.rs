@@ -1,5 +1,8 @@
 //! What the operator does with a cluster whose nodes may lie. Each procedure may be interrupted and run again.
 
+mod addresses;
+mod clients;
+pub(crate) mod lives;
 mod moves;
 mod nodes;
 
@@ -9,6 +12,7 @@ use super::{Client, Endpoint, Transport};
 use crate::client::group::SignedRequest;
 use crate::client::session::Failure;
 use crate::config::hybrid_cluster::LEAST;
+use crate::group::hybrid_cluster::annex::Amendment;
 use crate::group::hybrid_cluster::directory::{
     Command, DIRECTORY, Directory, HIGHEST, MOST, Node, Placement, Response,
 };
@@ -166,6 +170,11 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
         }
     }
 
+    /// Changes the annex, or else is refused for this reason.
+    fn amend(&mut self, amendment: Amendment, why: &str) -> Result<(), Failure> {
+        if self.command(Command::Amend(amendment))? > 0 { Ok(()) } else { refused(why) }
+    }
+
     /// Asks each member of the directory once who the members are.
     fn round(&mut self) {
         self.wait(self.after(self.within), |it| it.round.is_none());
@@ -201,7 +210,16 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
             self.pause(PAUSE);
             self.round();
         }
-        let (directory, known) = (self.directory()?, &self.client.nodes);
+        let (is_first, directory) = (self.client.directory.is_none(), self.directory()?);
+        if is_first
+            && endpoints(&self.client.nodes.config().council)
+                .values()
+                .any(|it| self.client.other_address(it).is_some())
+        {
+            // The round has missed a node that has moved.
+            return self.survey();
+        }
+        let known = &self.client.nodes;
         let (mut ports, members) = (endpoints(&known.config().council), known.members(None));
         let staying: Members = ports.keys().copied().collect();
         let answering = members
@@ -220,8 +238,9 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
                 .or(before.map(|it| &it.zone))
                 .cloned()
                 .unwrap_or_default();
-            let node =
-                Node { id: NodeId::new(it.node), key, addresses: [it.address, address], zone };
+            // An old file must not take a change of addresses back.
+            let addresses = before.map_or([it.address, address], |it| it.addresses.clone());
+            let node = Node { id: NodeId::new(it.node), key, addresses, zone };
             (before != Some(&node)).then_some((slot, node))
         });
         let (listed, nodes) = (
@@ -252,7 +271,7 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
                 .map_or(nodes, |it| it.nodes_at(it.seated()).shared(nodes));
             for (slot, node) in directory.nodes.iter().filter(|it| seated.contains(*it.0)) {
                 let port = Endpoint {
-                    address: addresses(&self.client.config, node)[1].to_owned(),
+                    address: addresses(&self.client.config, directory, node)[1].to_owned(),
                     key: node.key,
                 };
                 self.client.standings.insert((group, node.key), None);

@@ -47,7 +47,8 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
         Err(of_call(change.too_late(&self.client.nodes, self.within.into()), self.within.into()))
     }
 
-    /// Adds the node that the file lists with this id, and gives it its share, as [`balance`](Self::balance) does.
+    /// Adds the node that the file lists with this id, and gives it its share, as [`balance`](Self::balance) does. If it is a member
+    /// and the file is its own, the cluster takes its addresses from there.
     ///
     /// # Errors
     /// [`Failure`].
@@ -98,9 +99,12 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
             ));
         };
         let new = NewMember::hybrid(node, address, &port.address, port.key);
+        let (directory, nodes) = self.survey()?;
+        if self.readdress((&directory, nodes.staying), node)? {
+            return Ok(());
+        }
         // The charter compares only the keys of present members, and the directory could not list this node.
-        if let Some(other) =
-            self.survey()?.0.nodes.values().find(|it| it.key == port.key && it.id != node)
+        if let Some(other) = directory.nodes.values().find(|it| it.key == port.key && it.id != node)
         {
             return refused(format!(
                 "node {node} has the key of node {}; give it a new one, made by `quorate council key`",

@@ -99,6 +99,16 @@ impl Generation {
         Self { number: 0, members, end: None, earlier: Vec::new() }
     }
 
+    /// The same in a group that counts from this number.
+    pub(crate) fn numbered(self, number: u32) -> Self {
+        Self { number, ..self }
+    }
+
+    /// Whether its members have founded the group.
+    pub(crate) const fn is_first(&self) -> bool {
+        self.end.is_none()
+    }
+
     /// How often the members have changed.
     #[must_use]
     pub const fn number(&self) -> u32 {

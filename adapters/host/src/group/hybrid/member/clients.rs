@@ -1,6 +1,7 @@
 //! The member's part in listing the clients: it offers those of its file, and follows what the charter says of their keys.
 
 use super::{Effect, HybridMember};
+use crate::config::hybrid::Config;
 use crate::group::council::{self, Understood};
 use crate::group::hybrid::listing::{Tables, give_keys};
 use crate::group::hybrid::rules::is_critical;
@@ -28,6 +29,21 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
     pub(crate) fn with_tables(mut self, tables: Tables) -> Self {
         self.clients.tables = Some(tables);
         self
+    }
+
+    /// Takes the clients that the directory of its cluster lists now.
+    pub(crate) fn follow_cluster(&mut self, config: &Config) {
+        if let Some(tables) = &mut self.clients.tables {
+            tables.1.clone_from(&config.of_cluster);
+            self.clients.changes = None;
+            return;
+        }
+        // This is the directory. Its charter lacks them if the cluster was restored.
+        let listed = self.council.council().state().charter().clients();
+        let new = config.clients().filter(|it| {
+            config.of_cluster.binary_search(&it.0).is_ok() && listed.get(it.0).is_none()
+        });
+        self.verifier().replace_client_keys(&Vec::from_iter(new.map(|it| (it.0, Some(it.1)))));
     }
 
     /// Whether critical commands find the holders of all clients in the state.

@@ -179,7 +179,7 @@ impl GroupRecord {
     /// Logs, once, that a member was reached at another address than the address book has. Clients are sent there, until the member
     /// answers on another connection.
     pub(crate) fn note_move(&mut self, ends: &Ends, address: SocketAddr) {
-        self.moved.insert(ends.to, address);
+        self.moved.insert(ends.to, address.to_string());
         let line =
             format!("node {} is reached at {address}, no longer at {}", ends.to, ends.address);
         self.log(ends.to, line);
@@ -192,7 +192,7 @@ impl GroupRecord {
 
     /// The address at which this node reaches a member, if that is not the one in the address book.
     pub(crate) fn moved_to(&self, node: NodeId) -> Option<String> {
-        self.moved.get(&node).map(SocketAddr::to_string)
+        self.moved.get(&node).cloned()
     }
 
     /// What the node tells a client about its group. `None` if it keeps no identity.

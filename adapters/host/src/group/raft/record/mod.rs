@@ -33,7 +33,6 @@ use quorate::id::{Incarnation, Index, NodeId, Slot};
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
 use std::fmt::Debug;
-use std::net::SocketAddr;
 
 /// What a node knows of its group.
 #[derive(Debug)]
@@ -63,7 +62,7 @@ pub(crate) struct GroupRecord {
     /// The members to which there is no connection. The event loop may connect anew to a member that is away.
     away: SortedMap<NodeId, Away>,
     /// The members that this node last reached at another address than the address book has.
-    moved: SortedMap<NodeId, SocketAddr>,
+    pub(crate) moved: SortedMap<NodeId, String>,
 }
 
 impl GroupRecord {

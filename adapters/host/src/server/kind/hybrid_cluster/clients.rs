@@ -138,7 +138,7 @@ impl HybridClusterNode {
             .nth(group.number() as usize % running.len().max(1))
             .and_then(|it| directory.nodes.get(&it));
         ReplyBody::NotLeader {
-            leader: node.map(|it| (it.id, addresses(&self.config, it)[0].to_owned())),
+            leader: node.map(|it| (it.id, addresses(&self.config, directory, it)[0].to_owned())),
         }
     }
 
@@ -205,7 +205,7 @@ impl HybridClusterNode {
 
     fn standing(&self, group: GroupId) -> Standing {
         Standing {
-            version: self.groups.directory.version,
+            version: self.groups.stored_version(&self.out),
             ..self.groups.get(group).map(Replica::standing).unwrap_or_default()
         }
     }

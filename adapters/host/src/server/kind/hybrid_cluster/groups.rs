@@ -7,12 +7,13 @@ use super::replica::{Origin, Replica};
 use crate::config::hybrid_cluster::Config;
 use crate::group::Stopped;
 use crate::group::hybrid::StartError;
+use crate::group::hybrid_cluster::annex::life_of;
 use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory};
 use crate::group::hybrid_cluster::site::Site;
 use crate::server::Io;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::asides::Records;
-use crate::storage::hybrid_replica::{self, Store};
+use crate::storage::hybrid_replica::{self, Place, Store};
 use quorate::id::{GroupId, Members, Slot};
 use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Now, Span};
@@ -58,6 +59,10 @@ pub(super) struct Groups {
     recipe: Arc<dyn Recipe>,
     /// The newest state that the node's replica of the directory has had. That replica goes back to older ones after a restart.
     pub(super) directory: Directory,
+    /// Whether its clients or addresses have changed, until the node has followed.
+    pub(super) is_amended: bool,
+    /// The number of the record with that state, and the version that is durable until that record is.
+    copy: (u64, u64),
     /// The highest rules number that its charter has had. All nodes know those rules.
     rules: RulesNumber,
     /// The groups that wait to take these rules, and when the next one may. All nodes take them in the same order.
@@ -97,18 +102,21 @@ impl Groups {
         (directory, records): (Directory, Records),
     ) -> Result<Self, StartError> {
         let mut records = hybrid_replica::by_replica(records);
-        let mut open = |group, slot| {
-            Store::open(group, slot, records.remove(&(group, slot)).unwrap_or_default())
+        let mut open = |group, place| {
+            Store::open(group, place, records.remove(&(group, place)).unwrap_or_default())
                 .ok_or(StartError::Record)
         };
         let origin = Origin::File { config: Box::new(config.directory.clone()), joins };
-        let first = Replica::new(DIRECTORY, of_directory, origin, open(DIRECTORY, Slot::new(0))?);
+        let first =
+            Replica::new(DIRECTORY, of_directory, origin, open(DIRECTORY, (Slot::new(0), 0))?);
         let gate = Gate::new(io.now.mono, out.own.clock.clone(), config.directory.council.timeout);
         let (all, stirred, timers, awaited) = Default::default();
         let mut it = Self {
             config,
             recipe,
             directory,
+            is_amended: false,
+            copy: (0, 0),
             rules: RulesNumber::FIRST,
             to_raise: SortedSet::default(),
             raise_at: Instant::ORIGIN,
@@ -124,11 +132,11 @@ impl Groups {
             offset: None,
         };
         it.add(DIRECTORY, first);
-        for (group, slot) in it.seats(out) {
-            it.found(group, slot, open(group, slot)?);
+        for (group, place) in it.seats(out) {
+            it.found(group, place, open(group, place)?);
         }
-        for ((group, slot), records) in records {
-            let (store, _) = Store::open(group, slot, records).ok_or(StartError::Record)?;
+        for ((group, place), records) in records {
+            let (store, _) = Store::open(group, place, records).ok_or(StartError::Record)?;
             if store.has_unmerged && !it.directory.removed.contains(&group) {
                 io.warn(kept_line(group));
             }
@@ -138,8 +146,13 @@ impl Groups {
         Ok(it)
     }
 
-    /// The slot of this node in each group that has it.
-    fn seats(&self, out: &Outlet) -> SortedMap<GroupId, Slot> {
+    /// The version of the directory that no restart takes back.
+    pub(super) const fn stored_version(&self, out: &Outlet) -> u64 {
+        if out.journal.durable >= self.copy.0 { self.directory.version } else { self.copy.1 }
+    }
+
+    /// The place of this node in each group that has it.
+    fn seats(&self, out: &Outlet) -> SortedMap<GroupId, Place> {
         let key = out.own.keys.public();
         let me = self
             .directory
@@ -150,11 +163,11 @@ impl Groups {
         self.directory
             .groups
             .iter()
-            .filter_map(|(group, it)| Some((*group, it.slot_of(me?)?)))
+            .filter_map(|(group, it)| Some((*group, (it.slot_of(me?)?, life_of(it.generation)))))
             .collect()
     }
 
-    fn found(&mut self, group: GroupId, slot: Slot, stored: (Store, hybrid_replica::Stored)) {
+    fn found(&mut self, group: GroupId, (slot, _): Place, stored: (Store, hybrid_replica::Stored)) {
         if let Some(site) = Site::of(&self.config, &self.directory, group, slot) {
             self.add(
                 group,
@@ -180,13 +193,19 @@ impl Groups {
         let Some(newer) = state.filter(|it| it.version > self.directory.version).cloned() else {
             return;
         };
+        let stored = self.stored_version(out);
         let before = std::mem::replace(&mut self.directory, newer);
+        self.directory.annex.staged = Vec::new();
         // Before the records of the replicas, so that no crash leaves these without it.
         out.journal.write(hybrid_replica::DIRECTORY, true, self.directory.to_copy());
+        self.copy = (out.journal.issued, stored);
+        let (was, is) = (&before.annex, &self.directory.annex);
+        let is_amended = was.clients != is.clients || was.left != is.left;
+        self.is_amended |= is_amended;
         let seats = self.seats(out);
         let gone = self
             .iter()
-            .filter(|(group, it)| *group != DIRECTORY && seats.get(group) != Some(&it.slot()));
+            .filter(|(group, it)| *group != DIRECTORY && seats.get(group) != Some(&it.place()));
         for group in Vec::from_iter(gone.map(|it| it.0)) {
             let Some(mut it) = self.all.remove(&group) else { continue };
             self.gate.note(group, false);
@@ -199,19 +218,19 @@ impl Groups {
                 io.warn(kept_line(group));
             }
         }
-        for (group, slot) in seats {
+        for (group, place) in seats {
             match self.all.get_mut(&group) {
-                Some(_) if before.groups.get(&group) == self.directory.groups.get(&group) => {}
+                Some(_) if !is_amended && before.about(group) == self.directory.about(group) => {}
                 Some(it) => {
-                    Site::of(&self.config, &self.directory, group, slot)
+                    Site::of(&self.config, &self.directory, group, place.0)
                         .into_iter()
                         .for_each(|site| it.replica.relocate(site));
                     self.stirred.insert(group);
                 }
                 None => {
-                    Store::open(group, slot, Records::new())
+                    Store::open(group, place, Records::new())
                         .into_iter()
-                        .for_each(|it| self.found(group, slot, it));
+                        .for_each(|it| self.found(group, place, it));
                     let new = self
                         .get_mut(group)
                         .filter(|it| it.site().is_some_and(|it| it.placement.is_full()));

@@ -19,6 +19,8 @@ use crate::server::Io;
 use crate::server::io::ConnectionId;
 use crate::service::Service;
 use crate::service::size::command_in;
+use crate::signing::PublicKey;
+use crate::signing::words::Names;
 use crate::sorted::SortedMap;
 use crate::start::hybrid_cluster::{Own, Seat, recover};
 use crate::storage::hybrid_replica::Stored;
@@ -30,7 +32,7 @@ use crate::wire::{diagnostics, frame};
 use quorate::codec::Codec;
 use quorate::council::Work;
 use quorate::group::Mode;
-use quorate::id::{ClientId, GroupId, Index, Members, Slot};
+use quorate::id::{ClientId, GroupId, Index, Members, NodeId, Slot};
 use quorate::raft::Raft;
 use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Now};
@@ -179,6 +181,10 @@ pub(super) trait AnyMember: Send {
     /// Hands its leadership over, if that member can take it at once.
     fn transfer(&mut self, now: Now, to: Slot);
     fn probe(&mut self) -> &mut DiskProbe;
+    /// Takes the clients and the addresses that the directory lists now.
+    fn reconfigure(&mut self, config: &Config, names: &Names);
+    /// The key that its charter lists for a client.
+    fn key_of(&self, client: ClientId) -> Option<PublicKey>;
     fn raft(&self) -> &Raft;
     fn state(&self) -> &dyn Any;
 }
@@ -482,6 +488,30 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
 
     fn probe(&mut self) -> &mut DiskProbe {
         self.served.member.node.driver.probe()
+    }
+
+    fn reconfigure(&mut self, config: &Config, names: &Names) {
+        let address = |(seat, node): (u64, &u64)| {
+            let member =
+                config.node.members.iter().find(|it| it.id == seat && !it.address.is_empty())?;
+            Some((NodeId::new(*node), member.address.clone()))
+        };
+        self.served.member.node.host.record.moved =
+            config.ids().into_iter().zip(&names.0).filter_map(address).collect();
+        self.served.member.follow_cluster(config);
+    }
+
+    fn key_of(&self, client: ClientId) -> Option<PublicKey> {
+        self.served
+            .member
+            .council
+            .council()
+            .state()
+            .charter()
+            .clients()
+            .get(client)?
+            .key
+            .map(PublicKey::new)
     }
 
     fn raft(&self) -> &Raft {

@@ -3,6 +3,7 @@
 //! Clients of normal commands connect to its first port, as in every cluster. Nodes and clients of critical commands connect to its second
 //! one. All groups share one log, one connection to each node, and the jobs that check signatures.
 
+mod annex;
 mod clients;
 mod gate;
 mod groups;
@@ -61,6 +62,10 @@ pub(in crate::server) struct HybridClusterNode {
     names: Names,
     liveness: Liveness,
     spreading: spreading::Spreading,
+    /// The generation and the configuration with which the directory's member has started.
+    entered: Option<Box<(u32, crate::config::hybrid::Config)>>,
+    /// When to look whether a command of the operator is missing.
+    remind_at: Option<Instant>,
     /// Asks whether the members of the directory have changed.
     searching: Option<Searching>,
     /// While the node is no member: the newest generation that it believes, and when the log says again that it waits.
@@ -117,6 +122,8 @@ impl HybridClusterNode {
                 .map(|it| Searching::every(newcomer::BETWEEN, now, file.clone(), search(it))),
             proof: None,
             spreading: spreading::Spreading::default(),
+            entered: None,
+            remind_at: None,
             config,
             groups,
             out,
@@ -206,11 +213,9 @@ impl HybridClusterNode {
         copy.zip(directory.member_mut()).map_or(Ok(()), |(copy, member)| member.repair(*copy))
     }
 
-    /// Lets the connections follow a generation of the directory that has begun.
+    /// Lets the connections follow a generation of the directory that has begun, and a node that has moved.
     fn follow_nodes(&mut self, io: &mut Io) {
-        let Some((generation, config)) =
-            self.groups.of_directory().and_then(|it| it.entered.take()).map(|it| *it)
-        else {
+        let Some((generation, config)) = self.take_config(io) else {
             return;
         };
         let (before, ids) = (&self.names.0, config.ids());
@@ -232,6 +237,7 @@ impl HybridClusterNode {
         self.follow_nodes(io);
         self.search(io)?;
         self.port.forget(io);
+        self.remind(io);
         self.hear_valid(io);
         if self.out.has_room() {
             self.port.verification.run(io);

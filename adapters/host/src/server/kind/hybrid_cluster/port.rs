@@ -87,7 +87,7 @@ impl Checker for AllCouncils {
 pub(super) struct Port {
     keys: Keys,
     nonces: Nonces,
-    /// The other members of the directory, and the clients of the file.
+    /// The other members of the directory, and the clients.
     peers: SortedMap<Speaker, PublicKey>,
     /// For each of them: from when on the log may say again that it was refused.
     report_at: SortedMap<Speaker, Instant>,
@@ -141,6 +141,20 @@ impl Port {
         self.links.connect(io, council, &any_node(DIRECTORY));
         self.verification.resize(council.members.len());
         slots
+    }
+
+    /// From now on these clients connect with these keys, or not at all.
+    pub(super) fn follow_clients(
+        &mut self,
+        io: &mut Io,
+        keys: impl Iterator<Item = (ClientId, Option<PublicKey>)>,
+    ) {
+        for (who, key) in keys.map(|it| (Speaker::Client(it.0), it.1)) {
+            if self.peers.remove(&who).is_some_and(|it| Some(it) != key) {
+                io.abort_peers(&|it| matches!(it, Peer::Signed(peer, _) if peer == who));
+            }
+            self.peers.extend(key.map(|it| (who, it)));
+        }
     }
 
     /// Whether a node is still a member of the directory.

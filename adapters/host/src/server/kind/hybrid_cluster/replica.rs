@@ -7,6 +7,7 @@ use crate::config::hybrid::Config;
 use crate::config::hybrid_cluster::LEAST;
 use crate::group::hybrid::served::{Action, Said, Written};
 use crate::group::hybrid::{AllAccepted, Generation, MEMBERS_CHANGED, Search, StartError};
+use crate::group::hybrid_cluster::annex::Life;
 use crate::group::hybrid_cluster::site::Site;
 use crate::group::hybrid_cluster::wire::{Carried, Standing};
 use crate::group::{Stopped, earlier};
@@ -15,7 +16,7 @@ use crate::signing::words::Names;
 use crate::start::hybrid_cluster::Seat;
 use crate::start::lasting::Lasting as _;
 use crate::storage::asides::Records;
-use crate::storage::hybrid_replica::{Store, Stored};
+use crate::storage::hybrid_replica::{Place, Store, Stored};
 use crate::storage::records::Record;
 use crate::storage::shared_log::Task;
 use quorate::id::{GroupId, Members, Slot};
@@ -129,19 +130,20 @@ impl Replica {
     }
 
     fn hold(&mut self, stored: Stored) {
+        let first = self.site().map_or(0, |it| it.placement.first_generation());
         let founds = match &self.origin {
             Origin::File { joins, .. } => !joins,
-            Origin::Directory(site) => site.founders().contains(self.slot()),
+            Origin::Directory(site) => site.founders().contains(self.place().0),
         };
         match generation_in(&stored) {
-            Ok(found) => self.generation = found.map(|it| it.number()).or(founds.then_some(0)),
+            Ok(found) => self.generation = found.map(|it| it.number()).or(founds.then_some(first)),
             Err(error) => self.failure = Some(stopped(&error)),
         }
         (self.stage, self.seeking) = (Stage::Holds(Box::new(stored)), None);
     }
 
-    pub(super) const fn slot(&self) -> Slot {
-        self.store.slot()
+    pub(super) const fn place(&self) -> Place {
+        self.store.place
     }
 
     pub(super) fn site(&self) -> Option<&Site> {
@@ -150,6 +152,7 @@ impl Replica {
 
     /// Follows a change of the directory.
     pub(super) fn relocate(&mut self, site: Site) {
+        self.member_mut().into_iter().for_each(|it| it.reconfigure(&site.config, &site.names));
         (self.origin, self.seeking) = (Origin::Directory(Box::new(site)), None);
     }
 
@@ -172,6 +175,7 @@ impl Replica {
         let newest = self.site().map_or(u32::MAX, Site::newest);
         matches!(self.stage, Stage::Holds(_))
             && self.failure.is_none()
+            && self.site().and_then(|it| it.life.as_ref()).is_none_or(Life::is_open)
             && self.generation.is_some_and(|it| it <= newest)
     }
 
@@ -190,7 +194,8 @@ impl Replica {
         let (base, first) = match &self.origin {
             Origin::File { config, .. } => (&**config, Generation::first(config)),
             Origin::Directory(site) => {
-                (&site.config, Generation::first(&site.with(0, site.founders())))
+                let first = Generation::first(&site.with(0, site.founders()));
+                (&site.config, first.numbered(site.placement.first_generation()))
             }
         };
         let generation = known.clone().unwrap_or(first);
@@ -205,14 +210,20 @@ impl Replica {
         let names = site.map_or_else(|| Names(config.ids()), |it| it.names.clone());
         let (voters, since) = stored.voters.unwrap_or_else(|| {
             let up_to_me = Members::first(LEAST.max(me.position() + 1));
-            (
-                if generation.number() == 0 { members } else { up_to_me },
-                self.recipe.since(&generation),
-            )
+            (if generation.is_first() { members } else { up_to_me }, self.recipe.since(&generation))
         });
         let blank = site.and_then(|it| it.blank.as_deref());
-        let seat =
-            Seat { config: &config, generation: &generation, names: &names, voters, since, blank };
+        let restored =
+            site.and_then(|it| Some((&it.life.as_ref()?.charter[..], it.state.as_deref())));
+        let seat = Seat {
+            config: &config,
+            generation: &generation,
+            names: &names,
+            voters,
+            since,
+            blank,
+            restored,
+        };
         let mut member = self.recipe.recover((&mut out.own, &seat), (*stored, accepted), io.now)?;
         member.count_in(Arc::clone(&out.observer.totals));
         if known.is_none() {
@@ -351,7 +362,7 @@ impl Replica {
         if !matches!(self.stage, Stage::Recalls) || out.journal.durable < self.written {
             return;
         }
-        let Some((store, stored)) = Store::open(self.group, self.slot(), records) else {
+        let Some((store, stored)) = Store::open(self.group, self.place(), records) else {
             return self.failure = Some(stopped(&StartError::Record));
         };
         self.store = store;
