@@ -34,7 +34,7 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    /// Rules 7 change nothing in a cluster that tolerates only crashes.
+    /// Rules 7 change only the directory of a cluster that tolerates only crashes.
     fn newest(self) -> u8 {
         if self == Self::Cluster { 6 } else { NEWEST }
     }
@@ -185,7 +185,7 @@ fn upgrade(kind: Kind) -> Nodes {
     nodes.restart(3, "");
     nodes.acquire();
     nodes.await_all("rules", |_| json!(kind.newest()));
-    let line = format!("the group has rules {}", kind.newest());
+    let line = format!("the group has rules {NEWEST}");
     let log = || fs::read_to_string(nodes.path("0.log")).unwrap();
     await_some(&line, || log().contains(&line).then_some(()));
 

@@ -83,12 +83,16 @@ impl<S: Service> Driver<S> {
 
     /// The figures about the rules number of a group.
     pub(super) fn rules_figures(&self, group: GroupId) -> Vec<(String, u64)> {
-        let (all, mut agreement) = (self.agreeing(), self.raising.agreement.clone());
-        if self.view.membership().is_some() && (group != DIRECTORY || self.directory().is_none()) {
-            agreement = Agreement::new(Slot::new(0), Policy::Raise).up_to(OF_GROUPS);
+        let Some(number) = self.rules_of(group) else { return Vec::new() };
+        let (all, mut it) = (self.agreeing(), self.raising.agreement.standing(number));
+        if group != DIRECTORY || self.directory().is_none() {
+            if self.view.membership().is_some() {
+                // No node holds these rules back any more.
+                it = Agreement::new(Slot::new(0), Policy::Raise).standing(number);
+            }
+            it.known = it.known.min(OF_GROUPS).max(number);
         }
-        let node = |slot| all.iter().find(|it| it.0 == slot).map_or(0, |it| it.1.number());
-        self.rules_of(group).map(|it| agreement.standing(it).figures(&node)).unwrap_or_default()
+        it.figures(&|slot| all.iter().find(|it| it.0 == slot).map_or(0, |it| it.1.number()))
     }
 
     /// Handles another node's message about the rules number.
