@@ -7,7 +7,7 @@ use quorate::lease::Response;
 use quorate_host::__private::{Exchange, Refounded, refound};
 use quorate_host::client::backup::Download;
 use quorate_host::client::session::Failure;
-use quorate_host::group::cluster::directory::DIRECTORY;
+use quorate_host::group::cluster::directory::{Command, DIRECTORY};
 use quorate_host::server::Builder;
 use quorate_host::service::{lease, rules::Policy};
 use quorate_host::storage::backup::Backup;
@@ -156,4 +156,21 @@ fn a_node_that_keeps_the_rules_holds_it_back() {
     world.add(1, opened.unwrap(), computer);
     world.pass(3_000);
     assert!(run(&mut world, None, &[]).unwrap_err().contains("needs rules 7"));
+}
+
+/// The plan may choose one node after the other that has just died, as it may for a group that has begun anew.
+#[test]
+fn a_single_replica_gets_a_partner_after_two_that_never_answered() {
+    let kind = Of::Placed(Placed::of(3));
+    let mut world = World::running(kind);
+    world.direct(Command::SetReplicationFactor(1));
+    world.create(1, 3);
+    (4..=5).for_each(|id| world.start(kind, id, Computer::new(id)));
+    world.serve(kind, 3_000);
+    world.crash(4);
+    world.pass(500);
+    world.crash(5);
+    world.direct(Command::SetReplicationFactor(2));
+    world.pass(5_000);
+    assert_eq!((1..=3).map(|id| world.figure_of(id, "replicas")).sum::<u64>(), 6);
 }

@@ -126,6 +126,18 @@ impl Placement {
         self.members.iter().filter(|it| it.exists(nodes))
     }
 
+    /// The replicas that were to join a single one, and leave before the group has arrived with them. If the plan counted their votes, it
+    /// would see no quorum, and never give the group another partner.
+    pub(super) fn given_up(&self) -> impl Iterator<Item = &Assignment> {
+        let mut staying = self.members.iter().filter(|it| it.course == Course::Stays);
+        let only = staying.next().filter(|_| staying.next().is_none());
+        self.members.iter().filter(move |it| {
+            let is_new =
+                it.since == self.free_since && only.is_some_and(|only| only.epoch < it.epoch);
+            is_new && it.course == Course::Leaves
+        })
+    }
+
     /// The replica that a node has.
     pub(crate) fn on(&self, node: NodeId, nodes: &Membership) -> Option<Assignment> {
         self.members.iter().find(|it| it.node == node && it.exists(nodes)).copied()

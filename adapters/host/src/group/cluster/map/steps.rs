@@ -91,7 +91,8 @@ fn summary(group: GroupId, map: &Map, ids: &[NodeId]) -> placement::Group {
             .filter_map(|it| place(it.node))
             .collect()
     };
-    (it.joining, it.leaving) = (those(Course::Joins), those(Course::Leaves));
+    let given_up = placed.given_up().filter_map(|it| place(it.node)).collect();
+    (it.joining, it.leaving) = (those(Course::Joins), those(Course::Leaves).minus(given_up));
     (it.nodes, it.home, it.is_moving) =
         (those(Course::Stays).and(it.joining), place(placed.home), placed.is_moving);
     it.lost = (placed.members.iter().filter(|it| it.course != Course::Leaves).count()
