@@ -1,7 +1,7 @@
 //! `quorate cluster`: what the operator of a cluster does whose nodes may lie.
 
 use crate::arguments::{duration, identity, number};
-use crate::council::asking::keys_in;
+use crate::files::keys_in;
 use crate::output::{Waiting, plain, show, show_json, table};
 use crate::verdict::{Failure, Verdict};
 use clap::{Args, Subcommand};
@@ -109,14 +109,6 @@ impl Changing {
     }
 }
 
-/// Reads a file. `None` if it is that of another kind of node.
-pub(crate) fn load(file: &Path) -> Result<Option<Config>, Failure> {
-    if quorate_host::config::is_of_council(file) {
-        return Ok(None);
-    }
-    Config::load(file).map_err(|error| Failure::Usage(error.to_string()))
-}
-
 impl Signed {
     /// Runs a procedure, with the key of the operator if it `changes` the cluster.
     pub(crate) fn operate<T>(
@@ -124,7 +116,7 @@ impl Signed {
         changes: bool,
         procedure: impl FnOnce(&mut Operator<'_, Custody, Connections>) -> Result<T, session::Failure>,
     ) -> Result<T, Failure> {
-        let config = load(&self.config)?.ok_or_else(|| {
+        let config = crate::files::hybrid_cluster(&self.config)?.ok_or_else(|| {
             Failure::Usage(format!(
                 "{}: this is no cluster whose nodes may lie, whose file has [groups] and `tolerates = \"byzantine\"`; in any other cluster, use --nodes \
                  with `quorate group`, `quorate members` and `quorate leave`",
@@ -142,7 +134,7 @@ impl Signed {
                         config.directory.council.members.iter().map(|it| it.address.clone()),
                     );
                     match Failure::from(failure) {
-                        Failure::NoAnswer(line) => crate::council::asking::no_answer(
+                        Failure::NoAnswer(line) => crate::verdict::no_answer(
                             &line,
                             quorate_std::tls_mismatch(
                                 &addresses,

@@ -1,6 +1,6 @@
 //! `quorate check`, `quorate completions` and `quorate man`: what a file or a command line means.
 
-use crate::arguments::CommandLine;
+use crate::command_line::CommandLine;
 use crate::output::{show, write};
 use crate::verdict::{Failure, Verdict};
 use clap::CommandFactory as _;
@@ -23,7 +23,7 @@ pub(crate) fn check(file: &Path, identity: Option<Identity>) -> Verdict {
         return Err(usage(&"this kind of node has its certificate in [tls]; leave out --identity"));
     }
     let (config, settings) = settings::load(file).map_err(|error| usage(&error))?;
-    if let Some(config) = crate::cluster::load(file)? {
+    if let Some(config) = crate::files::hybrid_cluster(file)? {
         let (own, id) = (&config.directory, config.directory.node.node.id);
         let certificate =
             check_certificate(settings.identity.as_ref(), GroupId::ZERO, Some(NodeId::new(id)))?;

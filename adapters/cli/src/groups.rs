@@ -1,22 +1,15 @@
 //! `quorate group`: which groups there are on nodes that have many.
 
-use crate::arguments::{address, duration, identity};
-use crate::cluster::Signed;
+use crate::directory::{AsOperator, Nodes, all, connect};
 use crate::output::{Waiting, show, show_json};
 use crate::verdict::{Failure, Verdict};
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 use quorate::id::{GroupId, NodeId};
 use quorate_host::__private::{Condition, GroupHealth};
 use quorate_host::config::cluster::REPLACEMENTS;
-use quorate_host::group::cluster::directory::{
-    Answer, Command, DIRECTORY, Directory, MOST, Query, Response,
-};
-use quorate_host::tls::Identity;
+use quorate_host::group::cluster::directory::{Command, MOST, Response};
 use quorate_std::ask::Asker;
-use quorate_std::client::Client;
 use serde::Serialize;
-use std::path::PathBuf;
-use std::time::Duration;
 
 /// The commands of `quorate group`.
 #[derive(Subcommand, Debug)]
@@ -71,46 +64,6 @@ pub(crate) enum GroupCommand {
     },
 }
 
-/// The options of these commands.
-#[derive(Args, Clone, Debug)]
-pub(crate) struct Nodes {
-    /// The nodes, as HOST:PORT, separated by commas; or set QUORATE_NODES.
-    #[arg(id = "nodes", long = "nodes", value_name = "A,B,C", default_value = crate::trial::NODE)]
-    #[arg(value_delimiter = ',', value_parser = address)]
-    pub(crate) addresses: Vec<String>,
-    /// How long to wait for an answer, such as 500ms, 10s or 2m.
-    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration)]
-    pub(crate) timeout: Duration,
-    /// Reach the nodes over TLS: a PEM file with your certificate for group 0 and its key, made by `quorate keys`. The authority's
-    /// certificate is `authority.pem` beside it [default: no TLS].
-    #[arg(long, value_name = "FILE", value_parser = identity)]
-    pub(crate) identity: Option<Identity>,
-}
-
-impl From<crate::arguments::Group> for Nodes {
-    fn from(it: crate::arguments::Group) -> Self {
-        Self { addresses: it.nodes, timeout: it.timeout, identity: it.identity }
-    }
-}
-
-/// The options for a cluster whose nodes may lie.
-#[derive(Args, Clone, Debug)]
-pub(crate) struct AsOperator {
-    /// Where nodes may lie, use this instead of --nodes: the configuration file of any node.
-    #[arg(long, value_name = "FILE", requires = "key")]
-    config: Option<PathBuf>,
-    /// With --config: the private key file of the operator, made by `quorate council key`.
-    #[arg(long, value_name = "FILE", requires = "config")]
-    key: Option<PathBuf>,
-}
-
-impl AsOperator {
-    pub(crate) fn signed(&self, nodes: &Nodes) -> Option<Signed> {
-        let (config, key) = self.config.clone().zip(self.key.clone())?;
-        Some(Signed { config, key, identity: nodes.identity.clone(), timeout: nodes.timeout })
-    }
-}
-
 /// The first and the last number of some groups.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Range(GroupId, GroupId);
@@ -163,12 +116,6 @@ pub(crate) fn run(command: &GroupCommand) -> Verdict {
     }
 }
 
-fn connect(nodes: &Nodes) -> Result<Client<Directory>, Failure> {
-    let client = Client::new(&nodes.addresses, DIRECTORY, nodes.timeout);
-    let client = client.map_err(|error| Failure::Usage(error.to_string()))?;
-    Ok(client.with_identity(nodes.identity.clone()))
-}
-
 fn count(changed: u32, done: &str) -> Verdict {
     show(&format!("{changed} {} {done}", if changed == 1 { "group" } else { "groups" }))
 }
@@ -206,18 +153,6 @@ pub(crate) fn replace(node: u64, force: bool, nodes: &Nodes) -> Verdict {
             "node {node} cannot be replaced again; let a node with another id join, and then this one leave. Below rules 6 a cluster \
              has only {REPLACEMENTS} replacements in all"
         ))),
-    }
-}
-
-/// The groups of a cluster, as ranges.
-pub(crate) fn all(client: &mut Client<Directory>) -> Result<Vec<(GroupId, GroupId)>, Failure> {
-    let _waiting = Waiting::show("waiting for the list of groups");
-    let mut all: Vec<(GroupId, GroupId)> = Vec::new();
-    loop {
-        match client.query(Query::After(all.last().map_or(DIRECTORY, |it| it.1)))? {
-            Answer::Groups(ranges) if !ranges.is_empty() => all.extend(ranges),
-            _ => return Ok(all),
-        }
     }
 }
 

@@ -1,9 +1,9 @@
 //! `quorate serve --join` and `quorate replace`: a node with an empty data folder becomes a member of a
 //! group, which assigns it a slot. The node stores the slot in its data folder.
 
+use crate::files::in_folder;
 use crate::log;
 use crate::output::{Waiting, show};
-use crate::recover::in_folder;
 use crate::supervised::Ended;
 use crate::verdict::{Failure, Verdict};
 use quorate::id::{GroupId, Incarnation};

@@ -3,9 +3,8 @@
 //! A thread of its own writes them. So a node goes on if nothing reads its standard error, or its disk is full. Lines that
 //! cannot be written are dropped, and the next line that can be written says how many.
 
-use crate::output::plain;
+use crate::text::plain;
 use crate::threads::boxed;
-use crate::verdict::Failure;
 use quorate_host::group::Stopped;
 use quorate_host::logging::{Level, Line};
 use serde_json::{Map, Value};
@@ -79,9 +78,8 @@ pub(crate) fn info(text: String) {
 }
 
 /// Logs why a node has ended.
-pub(crate) fn ended(stopped: Stopped) -> Failure {
+pub(crate) fn ended(stopped: Stopped) {
     Line::new(Level::Error, stopped.0).log();
-    Failure::Logged
 }
 
 fn write(mut to: impl Write, waiting: &Receiver<Waiting>) {

@@ -16,11 +16,14 @@ mod age;
 mod arguments;
 mod census;
 mod cluster;
+mod command_line;
 mod council;
 mod data;
 #[cfg(feature = "demos")]
 mod demo;
 mod describe;
+mod directory;
+mod files;
 mod groups;
 mod http;
 mod init;
@@ -41,16 +44,17 @@ mod signals;
 mod sim;
 mod status;
 mod supervised;
+mod text;
 mod threads;
 mod trial;
 mod verdict;
 
-use arguments::Command;
+use command_line::Command;
 use std::process::ExitCode;
 use verdict::conclude;
 
 fn main() -> ExitCode {
-    let line = match arguments::read(std::env::args_os()) {
+    let line = match command_line::read(std::env::args_os()) {
         Ok(Some(line)) => line,
         Ok(None) => return ExitCode::SUCCESS,
         Err(failure) => return conclude(Err(failure)),

@@ -28,7 +28,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// Merges the changes of the node with this configuration file.
 pub(crate) fn run(file: &Path, group: &Group) -> Verdict {
     let usage = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
-    if let Some(config) = crate::cluster::load(file)? {
+    if let Some(config) = crate::files::hybrid_cluster(file)? {
         let empty = Beside::new(lease::custody([]).map_err(|error| usage(&error))?);
         let identity = group
             .identity
@@ -72,7 +72,7 @@ fn merge_all<S: Service + Clone>(
         ));
     }
     // One group that has no quorum, or was removed, must not keep the changes of the others.
-    let is_hybrid = matches!(crate::cluster::load(file), Ok(Some(_)));
+    let is_hybrid = matches!(crate::files::hybrid_cluster(file), Ok(Some(_)));
     let merge_one = |it: &Unmerged<_>| {
         let merged =
             merge(it, &Group { number: it.group(), ..group.clone() }, empty.clone(), is_hybrid);
@@ -108,7 +108,7 @@ pub(crate) fn after_leaving(file: &Path, identity: Option<&Identity>) {
 }
 
 fn is_of_cluster(file: &Path) -> bool {
-    matches!(crate::cluster::load(file), Ok(Some(_)))
+    matches!(crate::files::hybrid_cluster(file), Ok(Some(_)))
         || cluster::Config::load(file).is_ok_and(|it| it.is_some())
 }
 

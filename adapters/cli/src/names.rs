@@ -15,7 +15,7 @@ pub(crate) struct Given {
 
 impl Given {
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        Ok(Self { text: text.to_owned(), name: crate::arguments::name(text)? })
+        Ok(Self { text: text.to_owned(), name: fit(text).map_err(|error| error.to_string())? })
     }
 }
 

@@ -83,7 +83,7 @@ pub(crate) fn run(command: NodeCommand) -> Verdict {
     if config::is_of_council(file) {
         return options.refuse(FIXED);
     }
-    if cluster::load(file)?.is_some() {
+    if crate::files::hybrid_cluster(file)?.is_some() {
         return options.among_liars(old, new, true);
     }
     let is_cluster = config::cluster::Config::load(file).map_err(wrong)?.is_some();

@@ -1,5 +1,6 @@
 //! Output of commands: results on standard output, everything else on standard error.
 
+pub(crate) use crate::text::{plain, tell};
 use crate::threads::boxed;
 use crate::verdict::{Failure, Verdict};
 use rustix::process::getpgrp;
@@ -49,17 +50,6 @@ fn not_written(error: io::Error) -> Failure {
 pub(crate) fn show_json(value: &impl serde::Serialize) -> Verdict {
     let line = serde_json::to_string(value);
     show(&line.map_err(|error| Failure::Refused(format!("cannot be written as JSON: {error}")))?)
-}
-
-/// Writes a line to standard error. A failure to write is ignored.
-pub(crate) fn tell(line: &str) {
-    let _ = writeln!(io::stderr(), "quorate: {line}");
-}
-
-/// Text from outside with its control characters replaced, so that it stays on one line and cannot send
-/// escape sequences to the terminal.
-pub(crate) fn plain(text: &str) -> String {
-    text.chars().map(|c| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c }).collect()
 }
 
 /// A duration for people, rounded to about three digits.

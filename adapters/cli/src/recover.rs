@@ -9,6 +9,7 @@ mod refound;
 mod saved;
 
 use crate::arguments::{Group, Recovery, Signatures};
+use crate::files::in_folder;
 use crate::output::{Waiting, plain, readable, show, tell};
 use crate::verdict::{Failure, Verdict};
 use certified::Fetched;
@@ -200,13 +201,6 @@ pub(crate) fn recover(config: &Path, recovery: &Recovery) -> Verdict {
 pub(crate) fn before_start(config: &Config) -> Verdict {
     let begun = begin_now(config, state(limits_of(config)), Clock::default().now());
     begun.map_err(|error| Failure::Refused(in_folder(&error, &config.node.data)))
-}
-
-/// The text of an error about the data in a folder. It begins with the folder, unless it names it already.
-pub(crate) fn in_folder(error: &dyn Display, data: &Path) -> String {
-    let (line, data) = (error.to_string(), data.display().to_string());
-    let is_named = line.starts_with(&format!("{data} ")) || line.contains(&format!("{data}/"));
-    if is_named { line } else { format!("{data}: {line}") }
 }
 
 /// Why a node did not start, with its data folder if the reason is in there.

@@ -1,8 +1,9 @@
 //! `quorate serve`: a node of any kind that keeps leases.
 
 use crate::arguments::Runtime;
-use crate::council::{asking::no_answer_from, hybrid_liar};
-use crate::recover::{self, in_folder, naming_folder};
+use crate::council::{State, asking::no_answer_from, hybrid_liar};
+use crate::files::in_folder;
+use crate::recover::{self, naming_folder};
 use crate::running::{self, End};
 use crate::supervised::Ended;
 use crate::verdict::Failure;
@@ -26,9 +27,6 @@ use quorate_std::ask::Asker;
 use std::fmt::Display;
 use std::path::Path;
 use std::time::Duration;
-
-/// What a node of a group that tolerates liars replicates.
-pub(crate) type State = Beside<Custody>;
 
 /// What the command line says.
 #[derive(Clone, Copy)]

@@ -32,7 +32,9 @@ impl Ended {
 
     /// Logs why a node has stopped.
     pub(crate) fn logged(stopped: Stopped) -> Self {
-        Self { lasts: stopped.lasts(), failure: log::ended(stopped) }
+        let lasts = stopped.lasts();
+        log::ended(stopped);
+        Self { lasts, failure: Failure::Logged }
     }
 }
 

@@ -1,6 +1,6 @@
 //! How a command ends: an error message of one line, and the exit code.
 
-use crate::output::plain;
+use crate::text::plain;
 use quorate_std::client;
 use std::fmt;
 use std::io::Write as _;
@@ -61,7 +61,7 @@ impl Failure {
             (Self::NoLeader | Self::OutputClosed | Self::Logged, _) => return,
         };
         if IS_JSON.get().is_none() {
-            return crate::output::tell(&message);
+            return crate::text::tell(&message);
         }
         let object =
             serde_json::json!({ "error": error, "message": message, "exit_code": self.code() });
@@ -105,4 +105,10 @@ pub(crate) fn conclude_with(failure: &Failure, code: u8) -> ExitCode {
     crate::log::finish();
     failure.tell();
     ExitCode::from(code)
+}
+
+/// The failure of a request without an answer, with its cause if that is a mismatch of TLS.
+pub(crate) fn no_answer(line: &str, mismatch: Option<String>) -> Failure {
+    let cause = mismatch.map(|it| format!(". Also, {}", plain(&it)));
+    Failure::NoAnswer(format!("{line}{}", cause.unwrap_or_default()))
 }

@@ -72,10 +72,15 @@ impl Source {
 
     /// The modules of the crate that this file names.
     fn imports(&self) -> Vec<&str> {
+        self.names().into_iter().filter(|it| LAYERS.contains(it)).collect()
+    }
+
+    /// All that it names at the root of its crate.
+    fn names(&self) -> Vec<&str> {
         let depth = self.path.split('/').count() - usize::from(self.path.ends_with("mod.rs"));
         let to_root = "super::".repeat(depth);
         let paths = self.code.split("crate::").skip(1).chain(self.code.split(&to_root).skip(1));
-        paths.flat_map(first_names).filter(|it| LAYERS.contains(it)).collect()
+        paths.flat_map(first_names).collect()
     }
 }
 
@@ -156,4 +161,18 @@ fn the_runtimes_are_thin() {
         assert!(sum <= limit, "the runtime `{adapter}` has {sum} lines");
     }
     assert!(lines(&folder_of("std").join("examples/own_runtime.rs")) <= 150);
+}
+
+#[test]
+fn the_modules_of_the_program_import_each_other_in_no_circle() {
+    let all = sources("cli");
+    let mut left = Vec::from_iter(
+        all.iter().flat_map(|it| it.names().into_iter().map(|to| (it.module(), to))),
+    );
+    left.retain(|it| it.0 != it.1);
+    assert!(left.contains(&("serve", "join")));
+    while let Some(&(_, leaf)) = left.iter().find(|it| left.iter().all(|other| other.0 != it.1)) {
+        left.retain(|it| it.1 != leaf);
+    }
+    assert_eq!(left, []);
 }

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// Parses a name that becomes a part of a file's name.
-pub(super) fn file_name(text: &str) -> Result<String, String> {
+pub(crate) fn file_name(text: &str) -> Result<String, String> {
     let is_plain = |it: char| it.is_alphanumeric() || "-_.".contains(it);
     let is_name = text.chars().all(is_plain) && text.len() <= 64 && !text.starts_with('.');
     let name = (is_name && !text.is_empty()).then(|| text.to_owned());

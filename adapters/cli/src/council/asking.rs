@@ -1,7 +1,8 @@
 //! Requests to a Byzantine group.
 
+use crate::files::keys_in;
 use crate::output::plain;
-use crate::verdict::Failure;
+use crate::verdict::{Failure, no_answer};
 use quorate::group::{self, Decree};
 use quorate::id::{ClientId, GroupId};
 use quorate::lease::custody::{Command, Response};
@@ -21,15 +22,6 @@ use std::fmt::Display;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-/// Reads a private key file.
-pub(crate) fn keys_in(file: &Path) -> Result<Keys, Failure> {
-    let refused = |error: &dyn Display| Failure::Refused(format!("{}: {error}", file.display()));
-    if !file.is_file() {
-        return Err(refused(&"there is no such file; make it with `quorate council key`"));
-    }
-    Keys::load(file).map_err(|error| refused(&error))
-}
-
 /// Connects to one group of a cluster, if the file is that of a cluster whose nodes may lie.
 pub(crate) fn in_cluster(
     (file, group): (&Path, u64),
@@ -37,7 +29,7 @@ pub(crate) fn in_cluster(
     key: &Path,
     timeout: Duration,
 ) -> Result<Option<Client>, Failure> {
-    let Some(config) = crate::cluster::load(file)? else {
+    let Some(config) = crate::files::hybrid_cluster(file)? else {
         let line = format!(
             "{} is the file of a single group, and says which; leave out --group",
             file.display()
@@ -117,12 +109,6 @@ pub(crate) fn read(
         ),
         client::Failure::Meaningless => failed(client, &failure),
     })
-}
-
-/// The failure of a request without an answer, with its cause if that is a mismatch of TLS.
-pub(crate) fn no_answer(line: &str, mismatch: Option<String>) -> Failure {
-    let cause = mismatch.map(|it| format!(". Also, {}", plain(&it)));
-    Failure::NoAnswer(format!("{line}{}", cause.unwrap_or_default()))
 }
 
 /// The same for a request to these nodes.

@@ -58,7 +58,7 @@ fn public_key(text: &str) -> Result<PublicKey, String> {
 
 pub(crate) fn run(change: Change) -> Verdict {
     let Change { id, public_key, holder, remove, config, group, key, identity, timeout } = change;
-    let (cluster, client) = (crate::cluster::load(&config)?, ClientId::new(id.into()));
+    let (cluster, client) = (crate::files::hybrid_cluster(&config)?, ClientId::new(id.into()));
     let done = match holder {
         _ if remove => format!("client {id} is locked out"),
         Some(holder) => format!("client {id} speaks for {}", plain(holder.as_str())),

@@ -4,7 +4,7 @@
 //! indexes. As primary of the council it equivocates, as [`liar`](super::liar) describes.
 
 use super::liar::other_than;
-use crate::serve::State;
+use crate::council::State;
 use crate::verdict::Failure;
 use quorate::StateMachine;
 use quorate::id::{GroupId, Members};

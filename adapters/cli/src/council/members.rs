@@ -1,7 +1,7 @@
 //! The members of a group that tolerates lying members: who takes part.
 
 use super::asking::{connect, no_answer_from};
-use crate::serve::State;
+use crate::council::State;
 use crate::threads::until_enough;
 use crate::verdict::Failure;
 use quorate::id::GroupId;
@@ -109,7 +109,7 @@ pub(crate) fn refuse_cluster(file: &Path, commands: &str) -> Result<(), Failure>
     let refusal = |_| {
         Err(Failure::Usage(format!("{} is the file of a cluster; use {commands}", file.display())))
     };
-    crate::cluster::load(file)?.map_or(Ok(()), refusal)
+    crate::files::hybrid_cluster(file)?.map_or(Ok(()), refusal)
 }
 
 /// Reads the file of a group whose members or clients are to change.

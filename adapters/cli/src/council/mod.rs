@@ -14,17 +14,19 @@ pub(crate) mod unsigned;
 use crate::arguments::{
     CopyOption, RulesOption, Runtime, RuntimeOption, address, duration, identity,
 };
+use crate::files::in_folder;
 use crate::http::ForMember;
 use crate::log;
-use crate::recover::in_folder;
 use crate::running;
 use crate::supervised::{Ended, Supervised};
 use crate::verdict::{Failure, Verdict, conclude};
 use clap::Subcommand;
+use quorate::lease::Custody;
 use quorate_host::config::council::Config;
 use quorate_host::config::settings::Settings;
 use quorate_host::disk::RealDisk;
 use quorate_host::server::Builder;
+use quorate_host::service::data::Beside;
 use quorate_host::signing::Keys;
 use quorate_host::start::StartError;
 use quorate_host::tls::Identity;
@@ -32,6 +34,9 @@ use quorate_std::ask::Asker;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
+
+/// What a node of a group that tolerates liars replicates.
+pub(crate) type State = Beside<Custody>;
 
 #[derive(Subcommand, Debug)]
 pub(crate) enum Council {

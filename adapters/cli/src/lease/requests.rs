@@ -29,7 +29,7 @@ impl Requests {
             let is_cluster = group
                 .council
                 .as_ref()
-                .is_some_and(|it| matches!(crate::cluster::load(it), Ok(Some(_))));
+                .is_some_and(|it| matches!(crate::files::hybrid_cluster(it), Ok(Some(_))));
             let number = if is_cluster { group.number } else { node.group.id };
             Box::new(Self::to(&LeaseGroup {
                 nodes,

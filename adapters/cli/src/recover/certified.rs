@@ -3,10 +3,10 @@
 use super::cluster::{all_saved, refuse_missing};
 use super::{read_backup, refuse_for_clusters, written};
 use crate::arguments::{Group, Signatures};
+use crate::council::State;
 use crate::council::asking::{connect, failed, in_cluster};
 use crate::council::members::present;
 use crate::output::show;
-use crate::serve::State;
 use crate::verdict::{Failure, Verdict};
 use quorate::id::GroupId;
 use quorate::lease::Custody;
@@ -32,7 +32,7 @@ pub(super) enum File {
 impl File {
     /// `None` for another kind of node.
     pub(super) fn load(file: &Path) -> Result<Option<Self>, Failure> {
-        match crate::cluster::load(file)? {
+        match crate::files::hybrid_cluster(file)? {
             Some(it) => Ok(Some(Self::Cluster(it))),
             None => Ok(hybrid::Config::load(file)
                 .map_err(|it| Failure::Usage(it.to_string()))?

@@ -2,7 +2,6 @@
 
 use super::{ONE, finish, read_backup, saved, state, written};
 use crate::arguments::{Group, Recovery};
-use crate::groups;
 use crate::output::{Waiting, plain, show, tell};
 use crate::verdict::{Failure, Verdict};
 use quorate::id::{GroupId, NodeId};
@@ -26,7 +25,7 @@ type Node<'a> = (&'a Path, &'a config::Config, &'a Config);
 const OR_EMPTY: &str = "or let them begin empty with --accept-missing";
 
 pub(super) fn load(file: &Path) -> Result<Option<Config>, Failure> {
-    if crate::cluster::load(file)?.is_some() {
+    if crate::files::hybrid_cluster(file)?.is_some() {
         return Ok(None);
     }
     Config::load(file).map_err(|error| Failure::Usage(error.to_string()))
@@ -68,7 +67,8 @@ pub(super) fn all_saved(missing: &[(GroupId, impl Display)]) -> Verdict {
 fn inventory(asker: &Asker, nodes: &[String], timeout: Duration) -> Result<Inventory, Failure> {
     let mut directory =
         Client::new(nodes, DIRECTORY, timeout)?.with_identity(asker.identity().cloned());
-    let groups = groups::all(&mut directory)?.into_iter().map(|it| (it.0.number(), it.1.number()));
+    let groups =
+        crate::directory::all(&mut directory)?.into_iter().map(|it| (it.0.number(), it.1.number()));
     let ask = |node: &String| {
         let answer = |number| asker.answer(node, DIRECTORY, ONE, number).ok()?;
         let factor = answer(FIGURES)?

@@ -2,7 +2,7 @@
 
 use super::read_backup;
 use crate::arguments::number;
-use crate::groups::{AsOperator, Nodes};
+use crate::directory::{AsOperator, Nodes};
 use crate::verdict::{Failure, Verdict};
 use clap::{Args, Subcommand};
 use quorate::id::{GroupId, NodeId};

@@ -1,7 +1,7 @@
 //! `quorate group restore` and `quorate group recover` in a cluster that tolerates only crashes.
 
 use super::{ONE, state, written};
-use crate::groups::Nodes;
+use crate::directory::Nodes;
 use crate::output::{Waiting, plain, readable, show};
 use crate::verdict::{Failure, Verdict};
 use quorate::id::{GroupId, NodeId};

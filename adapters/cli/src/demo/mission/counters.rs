@@ -2,7 +2,7 @@
 
 use super::cluster::{Cluster, SIDES};
 use super::{PATIENCE, words};
-use crate::serve::State;
+use crate::council::State;
 use quorate::data::Command;
 use quorate::id::GroupId;
 use quorate::lease::Name;

@@ -2,8 +2,8 @@
 
 use super::{GROUP, Nodes, OPERATOR, Signer};
 use crate::arguments::Kind;
-use crate::council::asking::keys_in;
 use crate::demo::words;
+use crate::files::keys_in;
 use quorate::id::{ClientId, GroupId, NodeId};
 use quorate::lease::Custody;
 use quorate_host::client::hybrid_cluster::{self, operator::Operator};
@@ -43,7 +43,7 @@ impl Nodes {
         &self,
         key: &str,
     ) -> Result<(hybrid_cluster::Client<Custody>, Connections), String> {
-        let config = crate::cluster::load(&self.client_file()).map_err(words)?;
+        let config = crate::files::hybrid_cluster(&self.client_file()).map_err(words)?;
         let config = config.ok_or("the cluster tolerates no liar")?;
         let keys = keys_in(&self.key_file(key)).map_err(words)?;
         let client = hybrid_cluster::Client::new(&config, self.identity.clone(), keys, random());
