@@ -8,7 +8,7 @@ use super::driver::Driver;
 use super::leftovers::Leftovers;
 use super::report::Figure;
 use super::state::{Inner, OneOf, RequestOf, State};
-use super::wire::{NODES, encode_marked};
+use super::wire::{NODES, Topic, encode_marked};
 use crate::group::degraded::{Merges, Merging, Seen};
 use crate::group::raft::driver::Errand;
 use crate::group::raft::driver::age::Freshness;
@@ -30,8 +30,6 @@ use quorate::time::{Instant, Now, Span};
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
-/// What the bytes of the messages between such members begin with.
-const MARK: &[u8] = b"alone";
 /// For how many replicas that it has given up a node remembers the answers.
 const FORMER: usize = 256;
 
@@ -222,10 +220,8 @@ impl<S: Service> Driver<S> {
         written.max(lost).unwrap_or(Span::micros(u64::MAX))
     }
 
-    /// Handles these bytes of another node, if they are a message between members without a quorum.
     pub(super) fn hear_alone(&mut self, from: NodeId, bytes: &[u8]) -> Option<()> {
-        let (group, epoch, bytes): (GroupId, u64, Vec<u8>) =
-            postcard::from_bytes(bytes.strip_prefix(MARK)?).ok()?;
+        let (group, epoch, bytes): (GroupId, u64, Vec<u8>) = postcard::from_bytes(bytes).ok()?;
         self.admits(group, from, epoch).then_some(())?;
         let slot = self.placement(group).and_then(|(it, nodes)| it.on(from, nodes))?.slot;
         self.begin_alone(group);
@@ -301,7 +297,7 @@ impl<S: Service> Driver<S> {
             }
         }
         let epoch = self.placement(group).map_or(0, |it| it.0.epoch);
-        self.run_errands(group, errands, |it| encode_marked(MARK, &(group, epoch, it)), io);
+        self.run_errands(group, errands, |it| encode_marked(Topic::Alone, &(group, epoch, it)), io);
         Some(())
     }
 

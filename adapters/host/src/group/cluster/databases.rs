@@ -10,7 +10,7 @@ use super::fetching::Fetching;
 use super::jobs::Done;
 use super::report::Figure;
 use super::state::{CommandOf, OneOf, State};
-use super::wire::{NODES, encode_beside};
+use super::wire::{NODES, Topic, encode_beside};
 use crate::group::raft::database::{Attachment, Entries, Log};
 use crate::group::raft::jobs::{Finished, Job};
 use crate::group::raft_member::Caller;
@@ -28,8 +28,6 @@ use quorate::replica::{self, Body, Replica, Request};
 use quorate::time::Instant;
 use std::collections::VecDeque;
 
-/// What the bytes of the messages between databases begin with. The group follows in 8 bytes, little-endian.
-const MARK: &[u8] = b"database";
 /// An empty record, which is durable together with all earlier ones.
 pub(super) const REMOVAL: asides::Key = (NODES, 3);
 
@@ -266,9 +264,8 @@ impl<S: Service> Driver<S> {
         Ok(())
     }
 
-    /// Handles these bytes of another node, if they are a message between databases.
     pub(super) fn hear_database(&mut self, from: NodeId, bytes: &[u8]) -> Option<()> {
-        let (group, bytes) = bytes.strip_prefix(MARK)?.split_first_chunk()?;
+        let (group, bytes) = bytes.split_first_chunk()?;
         let group = GroupId::new(u64::from_le_bytes(*group));
         let slot = Members::first(SERVER.members)
             .iter()
@@ -316,7 +313,9 @@ impl<S: Service> Driver<S> {
         let deadline = it.database.deadline();
         self.databases.schedule(group, deadline);
         self.wake_requests(group);
-        let wrap = |it: &[u8]| encode_beside([MARK, &group.number().to_le_bytes(), it].concat());
+        let wrap = |it: &[u8]| {
+            encode_beside([Topic::Database.mark(), &group.number().to_le_bytes(), it].concat())
+        };
         self.run_errands(group, errands, wrap, io);
         Some(())
     }

@@ -5,13 +5,11 @@
 use super::directory::DIRECTORY;
 use super::driver::Driver;
 use super::floors::Floor;
-use super::wire::encode_marked;
+use super::wire::{Topic, encode_marked};
 use crate::service::Service;
 use quorate::id::{GroupId, Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
 
-/// What the bytes of these messages begin with.
-const MARK: &[u8] = b"ends of logs";
 /// The most groups in an answer, beside the directory. Each takes at most 40 bytes.
 const PAGE: usize = 256;
 
@@ -43,9 +41,8 @@ impl<S: Service> Driver<S> {
         self.send_ends(node, &Message::Question(question));
     }
 
-    /// Handles these bytes of another node, if they are a question or an answer.
     pub(super) fn hear_ends(&mut self, (from, start): (NodeId, Incarnation), bytes: &[u8]) {
-        match bytes.strip_prefix(MARK).and_then(|it| postcard::from_bytes(it).ok()) {
+        match postcard::from_bytes(bytes).ok() {
             Some(Message::Question(question)) => {
                 self.copies.insert(from, start);
                 self.tell_version(from);
@@ -70,7 +67,7 @@ impl<S: Service> Driver<S> {
 
     fn send_ends(&mut self, to: NodeId, message: &Message) {
         if let Some(frames) = self.frames.get_mut(&to) {
-            frames.push(&encode_marked(MARK, message));
+            frames.push(&encode_marked(Topic::Ends, message));
         }
     }
 }

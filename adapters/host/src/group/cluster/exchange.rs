@@ -8,14 +8,12 @@ use super::directory::{DIRECTORY, Directory};
 use super::driver::Driver;
 use super::map::Update;
 use super::map::change::Change;
-use super::wire::encode_marked;
+use super::wire::{Topic, encode_marked};
 use crate::service::Service;
 use quorate::id::NodeId;
 use quorate::time::{Instant, Span};
 use serde::{Deserialize, Serialize};
 
-/// What the bytes of these messages begin with.
-const MARK: &[u8] = b"map";
 /// How long a node waits for an update before it asks again, and for the directory to record its description.
 const ASK: Span = Span::millis(100);
 const DESCRIBE: Span = Span::millis(500);
@@ -42,9 +40,8 @@ pub(super) struct Exchange {
 }
 
 impl<S: Service> Driver<S> {
-    /// Handles these bytes of another node, if they are such a message.
     pub(super) fn hear_map(&mut self, from: NodeId, bytes: &[u8], io: &mut impl Io) {
-        match bytes.strip_prefix(MARK).and_then(|it| postcard::from_bytes(it).ok()) {
+        match postcard::from_bytes(bytes).ok() {
             Some(Message::Has(version)) => self.hear_version(from, version),
             Some(Message::Wants(after)) => {
                 let update =
@@ -108,7 +105,7 @@ impl<S: Service> Driver<S> {
     }
 
     fn send_map(&mut self, to: &[NodeId], message: &Message) {
-        let item = encode_marked(MARK, message);
+        let item = encode_marked(Topic::Map, message);
         self.frames.iter_mut().filter(|it| to.contains(it.0)).for_each(|it| it.1.push(&item));
     }
 }

@@ -4,7 +4,7 @@
 use super::Io;
 use super::alone::seen;
 use super::driver::Driver;
-use super::wire::encode_marked;
+use super::wire::{Topic, encode_marked};
 use crate::group::degraded::Missing;
 use crate::service::Service;
 use crate::sorted::SortedMap;
@@ -16,7 +16,6 @@ use quorate::replica::Request;
 use quorate::time::{Instant, Span};
 use serde::{Deserialize, Serialize};
 
-const MARK: &[u8] = b"leftover";
 /// The pause between two offers.
 const PAUSE: Span = Span::millis(200);
 
@@ -76,10 +75,8 @@ impl<S: Service> Driver<S> {
         }
     }
 
-    /// Handles these bytes of another node, if they are such a message.
     pub(super) fn hear_leftover(&mut self, from: NodeId, bytes: &[u8], io: &mut impl Io) {
-        if let Some(message) = bytes.strip_prefix(MARK).and_then(|it| postcard::from_bytes(it).ok())
-        {
+        if let Ok(message) = postcard::from_bytes(bytes) {
             self.take_leftover(from, message, io);
         }
     }
@@ -125,7 +122,7 @@ impl<S: Service> Driver<S> {
 
     fn send_leftover(&mut self, to: NodeId, message: Message, io: &mut impl Io) {
         match self.frames.get_mut(&to) {
-            Some(frames) => frames.push(&encode_marked(MARK, &message)),
+            Some(frames) => frames.push(&encode_marked(Topic::Leftover, &message)),
             // The replica has returned to this node.
             None if to == self.view.me => drop(self.take_leftover(to, message, io)),
             None => {}

@@ -6,7 +6,7 @@
 
 use super::driver::Driver;
 use super::view::Whereabouts;
-use super::wire::encode_marked;
+use super::wire::{Topic, encode_marked};
 use crate::service::Service;
 use crate::sorted::{SortedMap, SortedSet};
 use quorate::Machine as _;
@@ -18,8 +18,6 @@ use quorate::membership::{Address, Gossip};
 use quorate::time::{Instant, Span};
 use serde::{Deserialize, Serialize};
 
-/// What the bytes of these messages begin with.
-const MARK: &[u8] = b"gossip";
 /// In a cluster of up to so many nodes, the detector pings all.
 pub(super) const PINGED: usize = 8;
 /// The time between two probes, in election timeouts.
@@ -134,10 +132,9 @@ impl<S: Service> Driver<S> {
         (is_well && is_alive && self.now.mono.since(at) < rounds).then_some(start)
     }
 
-    /// Handles these bytes of another node, if they are gossip.
     pub(super) fn hear_gossip(&mut self, from: NodeId, bytes: &[u8]) {
-        let Some(Message { message, updates, version, moved, is_stuck }) =
-            bytes.strip_prefix(MARK).and_then(|it| postcard::from_bytes(it).ok())
+        let Ok(Message { message, updates, version, moved, is_stuck }) =
+            postcard::from_bytes(bytes)
         else {
             return;
         };
@@ -185,7 +182,7 @@ impl<S: Service> Driver<S> {
             let moved = self.view.moved().map(|(node, said)| (node, said.clone())).collect();
             let (updates, version) = (updates.iter().copied().collect(), self.view.version());
             frames.push(&encode_marked(
-                MARK,
+                Topic::Gossip,
                 &Message { message, updates, version, moved, is_stuck },
             ));
         }

@@ -94,7 +94,7 @@ impl<S: Service> Driver<S> {
             survey.sum(self.databases.figures(id, replica));
         }
         let (led, (ahead, behind)) =
-            (self.node.groups().filter(|it| self.takes_commands(*it)), self.clock_offsets());
+            (self.node.groups().filter(|it| self.takes_commands(*it)), self.clocks.offsets());
         survey.sum([
             ("groups_led", led.count() as u64),
             ("clock_ahead_ms", ahead.as_millis()),

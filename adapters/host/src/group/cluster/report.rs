@@ -19,9 +19,9 @@ impl<S: Service> Driver<S> {
     pub(super) fn diagnose(&mut self, group: GroupId, question: Question, io: &impl Io) -> Body<S> {
         let (now, word) = (self.now.mono, |(first, last)| format!("{first}-{last} "));
         let text = match question {
-            Question::Trouble => self.clock_trouble().or_else(|| self.health().stall(now)),
+            Question::Trouble => self.clocks.trouble().or_else(|| self.health().stall(now)),
             Question::Ready => {
-                let clock = self.clock_trouble().filter(|_| self.has_wrong_clock(self.settings.me));
+                let clock = self.clocks.trouble().filter(|_| self.clocks.is_own_wrong());
                 Some(self.health().readiness(now, clock).into_answer())
             }
             Question::Figures => Some(lines_of(self.figures(group, io))),

@@ -39,7 +39,7 @@ impl Spreading {
 impl<S: Service> Driver<S> {
     /// Whether a node runs and has a right clock, as far as this one knows.
     pub(super) fn may_lead(&self, node: NodeId) -> bool {
-        self.runs(node) && !self.has_wrong_clock(node)
+        self.runs(node) && !self.clocks.is_wrong(node, self.me())
     }
 
     /// A node has started, answers again, or has a right clock again.

@@ -114,9 +114,49 @@ pub(super) fn encode_beside(chunk: Vec<u8>) -> Vec<u8> {
 }
 
 /// The same for a message that begins with a mark.
-pub(super) fn encode_marked(mark: &[u8], message: &impl Serialize) -> Vec<u8> {
+pub(super) fn encode_marked(topic: Topic, message: &impl Serialize) -> Vec<u8> {
     // Cannot fail, because every field can be encoded.
-    encode_beside(postcard::to_extend(message, mark.to_vec()).unwrap_or_default())
+    encode_beside(postcard::to_extend(message, topic.mark().to_vec()).unwrap_or_default())
+}
+
+/// What a message between nodes is about that is for no replica. Its bytes begin with the mark.
+#[derive(Clone, Copy)]
+pub(super) enum Topic {
+    Alone,
+    Clock,
+    Database,
+    Ends,
+    Map,
+    Leftover,
+    Gossip,
+}
+
+impl Topic {
+    pub(super) const fn mark(self) -> &'static [u8] {
+        match self {
+            Self::Alone => b"alone",
+            Self::Clock => b"civil clock",
+            Self::Database => b"database",
+            Self::Ends => b"ends of logs",
+            Self::Map => b"map",
+            Self::Leftover => b"leftover",
+            Self::Gossip => b"gossip",
+        }
+    }
+
+    /// The topic of a message, and the rest of its bytes.
+    pub(super) fn of(bytes: &[u8]) -> Option<(Self, &[u8])> {
+        let all = [
+            Self::Alone,
+            Self::Clock,
+            Self::Database,
+            Self::Ends,
+            Self::Map,
+            Self::Leftover,
+            Self::Gossip,
+        ];
+        all.into_iter().find_map(|it| Some((it, bytes.strip_prefix(it.mark())?)))
+    }
 }
 
 /// Reads a batch, using a buffer that is reused.

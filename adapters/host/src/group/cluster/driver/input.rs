@@ -5,7 +5,7 @@ use crate::group::cluster::Io;
 use crate::group::cluster::known::Life;
 use crate::group::cluster::queues::Arrived;
 use crate::group::cluster::refounding::protocol::Said;
-use crate::group::cluster::wire::{Item, NODES};
+use crate::group::cluster::wire::{Item, NODES, Topic};
 use crate::group::raft::driver::BESIDE;
 use crate::service::Service;
 use crate::storage::store::Done;
@@ -31,16 +31,20 @@ impl<S: Service> Driver<S> {
                         Item::Detector(message) => {
                             self.step(Input::Detector { from, message }, io);
                         }
-                        Item::Group(NODES, message) => {
-                            self.hear_rules(from, &message.chunk);
-                            self.hear_ends((from, incarnation), &message.chunk);
-                            self.hear_clock(from, &message.chunk);
-                            self.hear_map(from, &message.chunk, io);
-                            self.hear_gossip(from, &message.chunk);
-                            self.hear_alone(from, &message.chunk);
-                            self.hear_leftover(from, &message.chunk, io);
-                            self.hear_database(from, &message.chunk);
-                        }
+                        Item::Group(NODES, message) => match Topic::of(&message.chunk) {
+                            Some((Topic::Alone, it)) => _ = self.hear_alone(from, it),
+                            Some((Topic::Clock, it)) => {
+                                if self.clocks.hear(self.now, from, it) {
+                                    self.has_returned(from);
+                                }
+                            }
+                            Some((Topic::Database, it)) => _ = self.hear_database(from, it),
+                            Some((Topic::Ends, it)) => self.hear_ends((from, incarnation), it),
+                            Some((Topic::Map, it)) => self.hear_map(from, it, io),
+                            Some((Topic::Leftover, it)) => self.hear_leftover(from, it, io),
+                            Some((Topic::Gossip, it)) => self.hear_gossip(from, it),
+                            None => self.hear_rules(from, &message.chunk),
+                        },
                         Item::Group(group, message) => {
                             self.queue_message(
                                 group,

@@ -286,7 +286,10 @@ impl<S: Service> Driver<S> {
         self.follow_floors(io);
         self.change_members(io);
         self.follow_rules(io);
-        self.follow_clocks(io);
+        self.clocks
+            .follow(now, &mut self.frames)
+            .into_iter()
+            .for_each(|it| io.log(&it.by(self.me())));
         self.follow_gossip();
         self.spread(io);
         self.send_wishes();

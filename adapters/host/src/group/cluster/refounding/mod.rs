@@ -187,7 +187,7 @@ impl<S: Service> Driver<S> {
         }
         let me = self.view.me;
         let backup = Backup::from_bytes(&file).map_err(|why| format!("the backup {why}"))?;
-        if self.has_wrong_clock(me) {
+        if self.clocks.is_own_wrong() {
             return Err(format!("the clock of node {me} differs from the others; set it first"));
         }
         let begun = anew::refounded(&backup, (self.settings.state)(), above, self.now);
