@@ -174,7 +174,7 @@ for name in $(grep -ohE 'quorate_[a-z_]+' "$rules" | sort -u); do
     grep -qE "^($name[ {]|# TYPE $name histogram)" all.metrics || fail "no node has $name, which the alerts use"
     case $name in # What a single group with Raft has, both clusters have too.
         *certificate* | *view | *accused | *liar | *_group_* | *clock*) ;;
-        *) for it in cluster liars; do grep -q "^$name[ {]" $it/*.metrics || fail "no node of $it has $name"; done ;;
+        *) for it in cluster liars; do grep -qE "^$name(_count)?[ {]" $it/*.metrics || fail "no node of $it has $name"; done ;;
     esac
 done
 echo "alerts: ok"

@@ -358,7 +358,12 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
                 "where nodes may lie, groups have the numbers from 1 to {HIGHEST}; choose others"
             ));
         }
-        let (directory, nodes) = self.survey()?;
+        let (mut directory, mut nodes) = self.survey()?;
+        if nodes.answering != nodes.staying {
+            // A node that is just starting would get no replica.
+            self.pause(ATTEMPT);
+            (directory, nodes) = self.survey()?;
+        }
         let all = Vec::from_iter((first.number()..=last.number()).map(GroupId::new));
         let new =
             Vec::from_iter(all.iter().copied().filter(|it| !directory.groups.contains_key(it)));
