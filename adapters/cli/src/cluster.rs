@@ -11,12 +11,11 @@ use quorate_host::client::hybrid_cluster::Client;
 use quorate_host::client::hybrid_cluster::operator::Operator;
 use quorate_host::client::session;
 use quorate_host::clock::random;
-use quorate_host::config::hybrid_cluster::Config;
 use quorate_host::tls::Identity;
 use quorate_std::ask::Asker;
 use quorate_std::council::cluster::Connections;
 use serde::Serialize;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// The commands of `quorate cluster`.

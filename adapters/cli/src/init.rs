@@ -121,6 +121,10 @@ fn certificates(folder: &Path, places: &[Place], is_cluster: bool) -> Result<Vec
     keys::draft(&folder.join("keys"), &order)
 }
 
+fn certificate_of(node: &dyn std::fmt::Display, options: &Options) -> String {
+    format!("keys/node-{node}{}.pem", if options.cluster { ".group-0" } else { "" })
+}
+
 /// The tables in which the files of the nodes differ.
 fn own_tables(Place { id, address, .. }: &Place, options: &Options) -> String {
     let listen = address.listen();
@@ -130,7 +134,7 @@ fn own_tables(Place { id, address, .. }: &Place, options: &Options) -> String {
     }
     text += &format!("data = \"data/{id}\"\n");
     if !options.no_tls {
-        text += &format!("\n[tls]\nidentity = \"keys/node-{id}.pem\"\n");
+        text += &format!("\n[tls]\nidentity = \"{}\"\n", certificate_of(id, options));
     }
     text
 }
@@ -143,7 +147,11 @@ fn next_steps(options: &Options, places: &[Place]) -> Vec<String> {
     if is_local {
         lines.push("Start the nodes:".to_owned());
     } else {
-        let certificate = if has_tls { ", keys/node-N.pem, keys/authority.pem" } else { "" };
+        let certificate = if has_tls {
+            format!(", {}, keys/authority.pem", certificate_of(&"N", options))
+        } else {
+            String::new()
+        };
         let key = if has_liars { ", data/N/council/key" } else { "" };
         lines.push(format!(
             "Copy to the machine of node N, with these paths: nodeN.toml{certificate}{key}. Start each node there:"

@@ -86,11 +86,11 @@ pub(crate) fn run(command: NodeCommand) -> Verdict {
     if crate::files::hybrid_cluster(file)?.is_some() {
         return options.among_liars(old, new, true);
     }
-    let is_cluster = config::cluster::Config::load(file).map_err(wrong)?.is_some();
+    let (config, is_cluster) = quorate_host::__private::outline(file).map_err(wrong)?;
     if !is_cluster && hybrid::Config::load(file).map_err(wrong)?.is_some() {
         return options.among_liars(old, new, false);
     }
-    options.among_crashes(old, new, (&Config::load(file).map_err(wrong)?, is_cluster))
+    options.among_crashes(old, new, (&config, is_cluster))
 }
 
 impl Options {

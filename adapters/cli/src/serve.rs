@@ -9,7 +9,6 @@ use crate::supervised::Ended;
 use crate::verdict::Failure;
 use crate::{http, join, log, merge};
 use quorate::id::GroupId;
-use quorate::lease::Custody;
 use quorate_host::__private::joining_through;
 use quorate_host::clock::Pulse;
 use quorate_host::config::settings::{self, Settings};

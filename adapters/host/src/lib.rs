@@ -128,6 +128,7 @@ pub mod __private {
     pub use crate::client::refounding::{Exchange, Refounded, refound};
     pub use crate::client::signed::batch::Batch;
     pub use crate::client::waiting::{COMMANDS, CommandWindow, time_left};
+    pub use crate::config::kind::outline;
     pub use crate::group::cluster::anew::replica_in;
     pub use crate::group::running::{Prospect, check, named};
     pub use crate::server::builder::joining_through;

@@ -1,7 +1,6 @@
 //! Requests to a Byzantine group.
 
 use crate::files::keys_in;
-use crate::output::plain;
 use crate::verdict::{Failure, no_answer};
 use quorate::group::{self, Decree};
 use quorate::id::{ClientId, GroupId};

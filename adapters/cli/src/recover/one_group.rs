@@ -3,7 +3,7 @@
 use super::read_backup;
 use crate::arguments::number;
 use crate::directory::{AsOperator, Nodes};
-use crate::verdict::{Failure, Verdict};
+use crate::verdict::Verdict;
 use clap::{Args, Subcommand};
 use quorate::id::{GroupId, NodeId};
 use std::path::PathBuf;

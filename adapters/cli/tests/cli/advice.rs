@@ -22,7 +22,9 @@ const LIMITED: [(&str, &str, Option<&str>); 9] = [
 ];
 
 /// The kinds that run the files with these words in their paths. The first line that fits counts. Other files serve all kinds.
-const SPEAKERS: [(&str, &str); 12] = [
+const SPEAKERS: [(&str, &str); 14] = [
+    ("certified/one_group", "m"),
+    ("refounding", "c"),
     ("hybrid_cluster", "m"),
     ("cluster", "c"),
     ("start/hybrid/", "h"),
@@ -52,7 +54,7 @@ fn commands_in(text: &str) -> Vec<String> {
         let plain = rest.split(|it: char| !it.is_ascii_lowercase() && it != ' ').next().unwrap();
         Vec::from_iter(plain.split_whitespace().take(2)).join(" ")
     };
-    ["`quorate ", " quorate ", "(quorate "]
+    ["`quorate ", "run quorate ", ": quorate ", "(quorate "]
         .iter()
         .flat_map(|it| code.split(it).skip(1))
         .map(words)

@@ -1,6 +1,6 @@
 //! Tells the file of a member of a [council](crate::config::council) from those of all other kinds of node.
 
-use super::read_file;
+use super::{Config, Error, load_with, parse_with, read_file};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::path::Path;
@@ -22,6 +22,16 @@ struct Node {
 
 pub(super) fn names_a_slot(text: &str) -> bool {
     toml::from_str(text).is_ok_and(|File { node }| node.slot.is_some() && node.id.is_none())
+}
+
+/// What an operator needs of a node's file, who may not read the node's certificate: the addresses, and whether it has `[groups]`.
+///
+/// # Errors
+/// As [`Config::load`].
+pub fn outline(path: &Path) -> Result<(Config, bool), Error> {
+    load_with(path, |file, text, folder| {
+        parse_with(file, text, folder, |config, tables, _| Ok((config, tables.groups.is_some())))
+    })
 }
 
 /// Whether a file is meant for a member of a [council](crate::config::council): its `[node]` has `slot` instead of `id`.

@@ -58,7 +58,7 @@ pub mod council;
 mod error;
 pub mod hybrid;
 pub mod hybrid_cluster;
-mod kind;
+pub(crate) mod kind;
 pub(crate) mod member_keys;
 pub(crate) mod read_lease;
 mod schema;
