@@ -106,6 +106,18 @@ fn a_group_is_recovered_only_if_it_is_lost_and_its_dead_nodes_can_leave_then() {
 }
 
 #[test]
+fn clocks_that_are_set_forward_while_a_group_is_lost_end_no_lease() {
+    let (mut world, all, _) = cluster();
+    all[1..].iter().for_each(|id| drop(world.crash(*id)));
+    world.pass(2_000);
+    world.set_forward += 7_200_000;
+    world.pass(2_000);
+    run(&mut world, None, &all[1..]).unwrap();
+    world.pass(15_000);
+    assert_eq!(grant(&mut world, 7), None);
+}
+
+#[test]
 fn a_former_majority_that_returns_grants_nothing() {
     let (mut world, all, backup) = cluster();
     let former = grant(&mut world, 9);

@@ -50,7 +50,7 @@ pub struct Settings<S> {
     /// The lines about the keys of the file that have no effect.
     pub(crate) unused: Vec<String>,
     pub(crate) boot: u64,
-    /// While the node starts: the time, and since when the wall clock was not set.
+    /// While the node starts, or refounds a group: the time, and since when the wall clock was not set.
     pub(crate) steady_since: Option<(Now, Wall)>,
     /// Whether the host runs [jobs](super::jobs).
     pub(crate) has_jobs: bool,

@@ -48,6 +48,8 @@ struct Staged {
     attempt: Attempt,
     at: Index,
     beginning: anew::Beginning,
+    /// Whether the former replica knows that the wall clock was set forward. The group then counts no time since its state was written.
+    is_held_back: bool,
 }
 
 /// What a node keeps as a founder. It serves one attempt at a time.
@@ -192,7 +194,9 @@ impl<S: Service> Driver<S> {
         }
         let begun = anew::refounded(&backup, (self.settings.state)(), above, self.now);
         let (at, beginning) = begun.map_err(|why| format!("node {me}: {why}"))?;
-        let staged = Staged { group, attempt, at, beginning };
+        let is_held_back =
+            self.node.group(group).is_some_and(|it| it.held_back(self.now) > Span::ZERO);
+        let staged = Staged { group, attempt, at, beginning, is_held_back };
         self.store_aside(KEY, (true, 0), postcard::to_stdvec(&staged).unwrap_or_default(), io);
         (self.refounding.staged, self.refounding.is_copied) = (Some(staged), false);
         Ok(Some(at))
@@ -205,7 +209,8 @@ impl<S: Service> Driver<S> {
         let placed = |group| Some((group, map?.groups.get(&group)?, &map?.membership));
         let is_over =
             |it: &mut Staged| placed(it.group).is_none_or(|now| now.1.epoch > it.attempt.epoch);
-        let Some(Staged { group, at, beginning: (snapshot, record), .. }) = staged.take_if(is_over)
+        let Some(Staged { group, at, beginning: (snapshot, record), is_held_back, .. }) =
+            staged.take_if(is_over)
         else {
             return;
         };
@@ -218,6 +223,8 @@ impl<S: Service> Driver<S> {
             let image =
                 Image { snapshot: Some(snapshot), records: vec![record], ..Image::default() };
             let _ = self.node.close(group);
+            self.settings.steady_since =
+                self.now.wall.filter(|_| is_held_back).map(|it| (self.now, it));
             let line = match self.settings.open_placed(&mut self.node, placed, image) {
                 Ok(()) => {
                     Line::new(Level::Info, format!("group {group} begins anew at entry {at}"))
@@ -226,6 +233,7 @@ impl<S: Service> Driver<S> {
                     Line::new(Level::Error, format!("group {group} cannot be opened: {why}"))
                 }
             };
+            self.settings.steady_since = None;
             io.log(&line.by(self.view.me));
         }
         self.store_aside(KEY, (true, 0), Vec::new(), io);
