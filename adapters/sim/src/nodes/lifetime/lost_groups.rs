@@ -51,7 +51,10 @@ impl Deployment {
         let ids = Vec::from_iter(dead.iter().map(|at| self.nodes[*at].id));
         dead.iter().for_each(|at| self.switch_off(*at));
         self.console.is_quiet = false;
-        self.sleep(4 * self.settings.election)?;
+        // Quiet clients still renew their leases. The operator waits until the renewals that a backup lacks have run out.
+        let lacks_renewals = lost.iter().any(|it| it.1.is_some());
+        let renewed = if lacks_renewals { self.settings.longest_lease() } else { 0 };
+        self.sleep(renewed.max(4 * self.settings.election))?;
 
         for (group, backup) in &lost {
             let what = (*group, backup.as_ref());
