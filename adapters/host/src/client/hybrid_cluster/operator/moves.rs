@@ -17,6 +17,8 @@ use quorate::time::Span;
 
 /// How long a move waits for changes that a node has taken without a quorum. The node may lie about them.
 const MERGING: Span = Span::secs(3);
+/// How long a move first waits for the answer of a council.
+const ANSWER: Span = Span::secs(5);
 
 /// In how many surveys a node must be silent before the shares are left as they are. The plan moves nothing in its groups.
 const SURVEYS: u32 = 3;
@@ -155,6 +157,7 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
         &mut self,
         directory: &Directory,
         groups: impl Iterator<Item = (GroupId, &'d Placement, Members)>,
+        within: Span,
     ) -> Result<Vec<(GroupId, Answer)>, Failure> {
         let (now, mut tickets) = (self.transport.now(), Vec::new());
         for (group, placement, members) in groups {
@@ -164,7 +167,7 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
                 seats: seats(directory, placement)?,
             };
             let asked = Asked::<_, ()>::Command(decree).to_bytes().unwrap_or_default();
-            tickets.push((group, self.client.ask(now, group, (Kind::Command, asked), self.within)));
+            tickets.push((group, self.client.ask(now, group, (Kind::Command, asked), within)));
         }
         let answers = tickets.into_iter().filter_map(|(group, ticket)| {
             match Answered::<Decided<()>, Epoch>::from_bytes(
@@ -183,28 +186,28 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
         directory: &Directory,
         answering: Members,
     ) -> Result<usize, Failure> {
-        // The standings say whether a request without an answer has taken effect.
-        let (mut answers, until) =
-            (self.seat(directory, moving(directory))?, self.after(self.within));
-        while let Some(&(group, answer)) =
-            answers.iter().find(|it| !matches!(it.1, Answer::Noted | Answer::Overtaken))
-        {
-            // Soon after an upgrade, a group may not have the rules of the directory yet.
-            if answer != Answer::Taken || self.transport.now().mono >= until {
-                return refused(format!(
-                    "group {group} has refused its new members ({answer:?}); check `operator` in the files of its nodes"
-                ));
-            }
-            self.pause(ATTEMPT);
-            answers = self.seat(
-                directory,
-                moving(directory).filter(|it| answers.contains(&(it.0, Answer::Taken))),
-            )?;
-        }
         // Until a quorum of the next members holds their first opening, the node that goes may be the only correct one that has it.
         let has_moved = |said: &_, it: &Placement| {
             it.next.is_some_and(|next| is_ready(said, it, (it.generation + 1, next)))
         };
+        let (mut open, until) = (Vec::from_iter(moving(directory).map(|it| it.0)), self.after(self.within));
+        let mut patience = ANSWER;
+        while !open.is_empty() && self.transport.now().mono < until {
+            let (asked, left) = (moving(directory).filter(|it| open.contains(&it.0)), until.since(self.transport.now().mono));
+            for (group, answer) in self.seat(directory, asked, patience.min(left))? {
+                match answer {
+                    Answer::Noted | Answer::Overtaken => open.retain(|it| *it != group),
+                    // Soon after an upgrade, a group may not have the rules of the directory yet.
+                    Answer::Taken if left > ATTEMPT.times(2) => {}
+                    _ => return refused(format!(
+                        "group {group} has refused its new members ({answer:?}); check `operator` in the files of its nodes"
+                    )),
+                }
+            }
+            // A council may end before its answer arrives. The standings say whether the request has taken effect.
+            open = self.await_groups((directory, answering, ATTEMPT), open, has_moved);
+            patience = patience.times(2);
+        }
         let late = self.await_groups(
             (directory, answering, self.within),
             moving(directory).map(|it| it.0).collect(),
@@ -226,7 +229,7 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
         let directory = self.survey()?.0;
         // A charter notes its present members only while it plans no change. After that its council executes no earlier request.
         let answers = self
-            .seat(&directory, moving(&directory).map(|(group, it, _)| (group, it, it.members)))?;
+            .seat(&directory, moving(&directory).map(|(group, it, _)| (group, it, it.members)), self.within)?;
         let (open, others): (Vec<_>, Vec<_>) = moving(&directory)
             .map(|it| (it.0, it.1.generation))
             .partition(|it| answers.contains(&(it.0, Answer::Noted)));
