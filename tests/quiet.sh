@@ -24,12 +24,12 @@ PYTHON
 load() { # load KIND: writes, reads and critical commands side by side, in random groups. Each must succeed.
     local kind=$1 end=$((SECONDS + half)) plain="--nodes $(at "$1" 1)" signed="--council $1/1.toml --key $1/ann" groups=1 words all=()
     case $kind in cluster | liars) groups=10 ;; council) plain=$signed ;; esac
-    all=("lease acquire own --holder ann --for 2s $plain" "lease list $plain")
+    all=("lease acquire ownN --holder ann --for 2s $plain" "lease list $plain")
     [ "$kind" = council ] || all+=("data add visits 1 $plain")
-    case $kind in hybrid | liars) all+=("lease acquire db --holder ann --for 2s $signed") ;; esac
+    case $kind in hybrid | liars) all+=("lease acquire dbN --holder ann --for 2s $signed") ;; esac
     for words in "${all[@]}"; do
         while [ $SECONDS -lt $end ]; do
-            "$program" $words --group $((1 + RANDOM % groups)) >/dev/null 2>>"$kind/failures" && echo >>"$kind/done" || true
+            "$program" ${words/N /$RANDOM$RANDOM } --group $((1 + RANDOM % groups)) >/dev/null 2>>"$kind/failures" && echo >>"$kind/done" || true
             sleep 0.05
         done &
     done

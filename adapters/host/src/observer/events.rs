@@ -10,7 +10,7 @@ use quorate::time::{Instant, Span};
 const PAUSE: Span = Span::secs(60);
 
 /// How many messages of one member may be ignored in that time for a reason that is normal, as after an election,
-/// before that is logged.
+/// before that is logged. It is no warning, because a healthy group under load has many such messages.
 const FEW: u64 = 20;
 
 /// The names of all counters, which never change.
@@ -132,13 +132,16 @@ impl EventLog {
         let counter = counter_of(event);
         let (level, text) = match event {
             Event::Ignored { from, why } => {
-                let is_normal = matches!(why, Ignored::Stale | Ignored::Promised | Ignored::NoRoom);
-                let few = if is_normal { FEW } else { 1 };
+                let is_normal = matches!(
+                    why,
+                    Ignored::Stale | Ignored::Promised | Ignored::NoRoom | Ignored::WrongEpoch
+                );
+                let (few, level) = if is_normal { (FEW, Level::Info) } else { (1, Level::Warn) };
                 let count = self.is_due(now, (Some(from), counter), few)?;
                 let messages = if count == 1 { "a message" } else { "messages" };
                 let times = if count == 1 { String::new() } else { format!("{count} ") };
                 let why = why_ignored(why);
-                (Level::Warn, format!("ignored {times}{messages} of {}: {why}", name(from)))
+                (level, format!("ignored {times}{messages} of {}: {why}", name(from)))
             }
             Event::SessionEvicted { .. } => {
                 let count = self.is_due(now, (None, counter), 1)?;
@@ -179,7 +182,12 @@ impl EventLog {
                 (Level::Info, format!("a snapshot up to entry {} was installed", boundary.index))
             }
             Event::ViewLeft { next, why } => {
-                let level = if why == ViewLeft::TurnOver { Level::Info } else { Level::Warn };
+                // At the end of a turn, the slower members only follow. After a fault, the first ones warn.
+                let level = if matches!(why, ViewLeft::TurnOver | ViewLeft::Overtaken) {
+                    Level::Info
+                } else {
+                    Level::Warn
+                };
                 let why = why_view_left(why);
                 (level, format!("has left its view and waits for view {next}: {why}"))
             }
@@ -366,7 +374,7 @@ mod tests {
     fn ignore(log: &mut EventLog, second: u64, from: u8, why: Ignored) -> Option<String> {
         let event = Event::Ignored { from: Slot::new(from), why };
         let line = log.take(at(second), event, |slot| format!("node {slot}"))?;
-        assert_eq!(line.level, Level::Warn);
+        assert_eq!(line.level, if why == Ignored::Stale { Level::Info } else { Level::Warn });
         Some(line.text)
     }
 

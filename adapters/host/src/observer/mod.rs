@@ -322,6 +322,12 @@ impl Observer {
     fn note(&mut self, now: Now, event: Event, name: impl Fn(Slot) -> String) {
         self.totals.iter().for_each(|it| it.count(event));
         let line = match event {
+            // The timers of a member that waits for its admission, or for its turn in a cluster, are late by design.
+            Event::Overslept { .. }
+                if self.totals.is_some() || self.leadership.present().is_none() =>
+            {
+                None
+            }
             Event::SteppedDown { term, why: SteppedDown::HigherTerm }
                 if std::mem::take(&mut self.hands_over) =>
             {

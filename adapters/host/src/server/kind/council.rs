@@ -3,6 +3,7 @@
 use super::{Event, Node};
 use crate::group::Stopped;
 use crate::group::council::{Effect, LOST_DISK, Member, Packet, PacketRewriter, line_of};
+use crate::logging::Line;
 use crate::logging::{Logger, council_line};
 use crate::observer::EventLog;
 use crate::server::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
@@ -34,6 +35,14 @@ impl CouncilLog {
         match &mut self.logger {
             Some(logger) => logger(line),
             None => io.outputs.push(Output::Log(council_line(&self.name, line))),
+        }
+    }
+
+    /// Logs a line that has its level already.
+    fn line(&mut self, io: &mut Io, Line { level, text, .. }: Line) {
+        match &mut self.logger {
+            Some(logger) => logger(&text),
+            None => io.outputs.push(Output::Log(Line { level, ..council_line(&self.name, &text) })),
         }
     }
 
@@ -121,7 +130,7 @@ impl<S: Service> CouncilNode<S> {
                 Effect::Event(event) => {
                     let line =
                         self.events.take(io.now.mono, event, |slot| format!("member {slot}"));
-                    line.iter().for_each(|it| self.log.say(io, &it.text));
+                    line.into_iter().for_each(|it| self.log.line(io, it));
                 }
             }
         }

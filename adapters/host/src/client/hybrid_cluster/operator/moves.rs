@@ -190,18 +190,24 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
         let has_moved = |said: &_, it: &Placement| {
             it.next.is_some_and(|next| is_ready(said, it, (it.generation + 1, next)))
         };
-        let (mut open, until) = (Vec::from_iter(moving(directory).map(|it| it.0)), self.after(self.within));
+        let (mut open, until) =
+            (Vec::from_iter(moving(directory).map(|it| it.0)), self.after(self.within));
         let mut patience = ANSWER;
         while !open.is_empty() && self.transport.now().mono < until {
-            let (asked, left) = (moving(directory).filter(|it| open.contains(&it.0)), until.since(self.transport.now().mono));
+            let (asked, left) = (
+                moving(directory).filter(|it| open.contains(&it.0)),
+                until.since(self.transport.now().mono),
+            );
             for (group, answer) in self.seat(directory, asked, patience.min(left))? {
                 match answer {
                     Answer::Noted | Answer::Overtaken => open.retain(|it| *it != group),
                     // Soon after an upgrade, a group may not have the rules of the directory yet.
                     Answer::Taken if left > ATTEMPT.times(2) => {}
-                    _ => return refused(format!(
-                        "group {group} has refused its new members ({answer:?}); check `operator` in the files of its nodes"
-                    )),
+                    _ => {
+                        return refused(format!(
+                            "group {group} has refused its new members ({answer:?}); check `operator` in the files of its nodes"
+                        ));
+                    }
                 }
             }
             // A council may end before its answer arrives. The standings say whether the request has taken effect.
@@ -228,8 +234,11 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
     pub fn cancel_moves(&mut self) -> Result<usize, Failure> {
         let directory = self.survey()?.0;
         // A charter notes its present members only while it plans no change. After that its council executes no earlier request.
-        let answers = self
-            .seat(&directory, moving(&directory).map(|(group, it, _)| (group, it, it.members)), self.within)?;
+        let answers = self.seat(
+            &directory,
+            moving(&directory).map(|(group, it, _)| (group, it, it.members)),
+            self.within,
+        )?;
         let (open, others): (Vec<_>, Vec<_>) = moving(&directory)
             .map(|it| (it.0, it.1.generation))
             .partition(|it| answers.contains(&(it.0, Answer::Noted)));
