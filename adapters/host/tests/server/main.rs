@@ -52,6 +52,7 @@ mod texts;
 mod tls;
 mod trials;
 mod verification;
+mod vouching;
 mod without_quorum;
 
 #[test]
