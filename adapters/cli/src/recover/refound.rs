@@ -82,7 +82,7 @@ pub(super) fn run(
         done.at
     ))?;
     show(
-        "the group now gets its other replicas. A stopped node drops its former one when it returns; start it only where it reaches the \
+        "a stopped node drops its former replica when it returns; start it only where it reaches the \
          cluster, or remove it: quorate leave ID --group 0",
     )
 }

@@ -36,7 +36,7 @@ pub trait Exchange {
     fn extend(&mut self) {}
 }
 
-/// A group that has begun anew, and takes commands.
+/// A group that has begun anew, has its replicas on the nodes that run, and takes commands.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Refounded {
@@ -113,6 +113,15 @@ fn can_elect(all: &[(Holder, Log)]) -> bool {
     })
 }
 
+/// Whether one of these replicas leads, and so many know that they are among so many voters.
+fn is_whole(all: &[(Holder, Log)], wanted: usize) -> bool {
+    let votes = |it: &Log| {
+        let voters = it.configuration.voters();
+        voters.contains(it.slot) && voters.len() >= wanted
+    };
+    all.iter().any(|it| it.1.leads) && all.iter().filter(|it| votes(&it.1)).count() >= wanted
+}
+
 impl Command<'_> {
     fn round(&mut self) -> Result<Refounded, Halt> {
         let ((leader, survey), group) = (self.survey()?, self.group);
@@ -132,7 +141,7 @@ impl Command<'_> {
             let at = origin.ok_or_else(|| Halt::Refused(format!(
                 "group {group} has a quorum that runs, so it need not lose anything; for a lost node use `quorate group replace` or `quorate leave`"
             )))?;
-            if !running.iter().any(|it| it.1.leads) || !self.are_fenced(survey.cluster) {
+            if !is_whole(&running, survey.wanted) || !self.are_fenced(survey.cluster) {
                 return Err(Halt::NotYet(None));
             }
             return Ok(Refounded {

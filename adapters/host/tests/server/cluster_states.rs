@@ -1,5 +1,7 @@
 //! The states of a cluster's groups: a database for each, and states in memory that are large or beyond their limit.
 
+mod refounding;
+
 use crate::harness::{Computer, Elsewhere, End, Placed, World};
 use crate::texts::{HAS_ENCODED, Texts};
 use quorate::id::{ClientId, GroupId};

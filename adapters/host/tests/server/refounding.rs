@@ -4,13 +4,14 @@ use crate::harness::peers::{acquire, open_and};
 use crate::harness::{Computer, Elsewhere, Of, Placed, World};
 use quorate::id::{GroupId, NodeId};
 use quorate::lease::Response;
-use quorate_host::__private::{Exchange, Refounded, refound};
+use quorate_host::__private::{Census, Condition, Exchange, Refounded, refound};
 use quorate_host::client::backup::Download;
 use quorate_host::client::session::Failure;
 use quorate_host::group::cluster::directory::{Command, DIRECTORY};
 use quorate_host::server::Builder;
 use quorate_host::service::{lease, rules::Policy};
 use quorate_host::storage::backup::Backup;
+use quorate_host::wire::diagnostics::CENSUS;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Reply, ReplyBody};
 use std::time::Duration;
@@ -49,14 +50,20 @@ fn run_for(
         .map_err(|it| it.to_string())
 }
 
-fn run(world: &mut World, backup: Option<&Backup>, stopped: &[u8]) -> Result<Refounded, String> {
+pub(crate) fn run(
+    world: &mut World,
+    backup: Option<&Backup>,
+    stopped: &[u8],
+) -> Result<Refounded, String> {
     run_for(world, 1_000, backup, stopped)
 }
 
 /// The token, if the lease with this number was free.
 #[track_caller]
 fn grant(world: &mut World, number: u64) -> Option<u64> {
-    let Response::Granted { token, .. } = world.acquire_in(1, number).unwrap() else { return None };
+    // The leadership may just pass to a node that was asked before.
+    let response = world.acquire_in(1, number).or_else(|| world.acquire_in(1, number));
+    let Response::Granted { token, .. } = response.unwrap() else { return None };
     Some(token.index().number())
 }
 
@@ -66,7 +73,10 @@ fn holders(world: &World) -> Vec<u8> {
 
 /// A group with the leases 7 and 8, its nodes, and a backup that lacks the second lease.
 fn cluster() -> (World, Vec<u8>, Backup) {
-    let mut world = World::running(FIVE);
+    with_group(World::running(FIVE))
+}
+
+fn with_group(mut world: World) -> (World, Vec<u8>, Backup) {
     world.create(1, 1);
     grant(&mut world, 7).unwrap();
     let (all, mut download) = (holders(&world), Download::default());
@@ -183,6 +193,108 @@ fn a_single_replica_gets_a_partner_after_two_that_never_answered() {
     world.pass(500);
     world.crash(5);
     world.direct(Command::SetReplicationFactor(2));
+    // The third partner is late, so the first two stay in the placement.
+    world.cut(2, [3]);
+    world.pass(6_000);
+    let census = Census::read(&world.ask_node(1, CENSUS).unwrap()).unwrap();
+    assert!(census.groups.iter().all(|it| it.condition != Condition::NoQuorum), "{census:?}");
+    world.cuts.clear();
     world.pass(5_000);
     assert_eq!((1..=3).map(|id| world.figure_of(id, "replicas")).sum::<u64>(), 6);
+}
+
+/// As [`cluster`], after all nodes of the group but the first have died.
+fn lost() -> (World, Vec<u8>, Backup) {
+    let (mut world, all, backup) = cluster();
+    all[1..].iter().for_each(|id| drop(world.crash(*id)));
+    world.pass(2_000);
+    (world, all, backup)
+}
+
+#[test]
+fn the_founder_may_die_as_soon_as_the_command_has_returned() {
+    let (mut world, all, _) = lost();
+    world.delay_ms = 20;
+    world.restart(FIVE, all[0]);
+    world.pass(2_000);
+    run(&mut world, None, &all[1..]).unwrap();
+    world.crash(all[0]);
+    world.pass(3_000);
+    assert_eq!(grant(&mut world, 8), None);
+}
+
+#[test]
+fn a_repeated_command_does_not_wait_for_a_replica_that_has_died_since() {
+    let (mut world, all, _) = cluster();
+    let down = Vec::from_iter(all[1..].iter().map(|id| (*id, world.crash(*id))));
+    run(&mut world, None, &all[1..]).unwrap();
+    down.into_iter().for_each(|(id, computer)| world.start(FIVE, id, computer));
+    world.pass(3_000);
+    world.crash(holders(&world)[0]);
+    assert!(run(&mut world, None, &[]).unwrap().state.is_none());
+}
+
+#[test]
+fn a_founder_acknowledges_nothing_that_it_alone_has() {
+    let (mut world, all, _) = lost();
+    let has_begun = |it: &World| it[all[0]].said("begins anew") > 0;
+    world.delay_ms = 20;
+    world.restart(FIVE, all[0]);
+    world.pass(2_000);
+    assert!((5..20).any(|requests| {
+        drop(run_for(&mut world, requests, None, &all[1..]));
+        (0..1_100).any(|_| (world.pass(1), has_begun(&world)).1)
+    }));
+    world.cut(all[0], world.live());
+    world.pass(1_000);
+    assert_eq!(world.acquire_in(1, 9), None);
+    world.cuts.clear();
+    world.pass(5_000);
+    assert!(grant(&mut world, 9).is_some());
+}
+
+/// Its tokens would be above those of a later restore.
+#[test]
+fn a_founder_whose_clock_differs_from_all_that_run_is_refused() {
+    let (mut world, all, _) = lost();
+    world[all[0]].clock_ahead = 7_200_000;
+    world.pass(3_000);
+    let outcome = run(&mut world, None, &all[1..]).map(|it| it.at);
+    assert!(outcome.as_ref().is_err_and(|it| it.contains("clock")), "{outcome:?}");
+    world[all[0]].clock_ahead = 0;
+    world.pass(3_000);
+    run(&mut world, None, &all[1..]).unwrap();
+    assert_eq!(grant(&mut world, 8), None);
+}
+
+#[test]
+fn clocks_that_are_set_forward_end_no_lease_of_a_group_without_survivors() {
+    let mut world = World::running(FIVE);
+    world.direct(Command::SetReplicationFactor(2));
+    let (mut world, all, backup) = with_group(world);
+    all.iter().for_each(|id| drop(world.crash(*id)));
+    world.pass(2_000);
+    world.set_forward += 7_200_000;
+    world.pass(2_000);
+    run(&mut world, Some(&backup), &all).unwrap();
+    world.pass(15_000);
+    assert_eq!(grant(&mut world, 7), None);
+}
+
+#[test]
+fn a_group_is_lost_twice_and_all_nodes_lose_power() {
+    let (mut world, _, backup) = cluster();
+    let mut token = grant(&mut world, 9);
+    for _ in 0..2 {
+        let all = holders(&world);
+        let down = Vec::from_iter(all[..2].iter().map(|id| (*id, world.crash(*id))));
+        run(&mut world, Some(&backup), &all[..2]).unwrap();
+        assert!(std::mem::replace(&mut token, grant(&mut world, 9)) < token);
+        world.live().into_iter().for_each(|id| world.restart(FIVE, id));
+        for (id, computer) in down {
+            world.start(FIVE, id, if id == all[0] { computer.copy() } else { computer });
+        }
+        world.pass(5_000);
+        assert_eq!([7, 9].map(|it| grant(&mut world, it)), [None; 2]);
+    }
 }

@@ -4,6 +4,7 @@ use super::Io;
 use super::clients::{Body, reply};
 use super::directory::DIRECTORY;
 use super::driver::Driver;
+use super::refounding::lacks_partner;
 use super::state::{CommandOf, QueryOf, RequestOf};
 use crate::group::raft_member::{Caller, NodeView as _, Reading};
 use crate::service::Service;
@@ -50,6 +51,11 @@ impl<S: Service> Driver<S> {
         let Some(mut member) = self.member(group, io) else {
             return self.queue_request(group, connection, request, io);
         };
+        if lacks_partner(member.0.replica.raft(), member.0.view)
+            && matches!(request.ask, Ask::Submit(_))
+        {
+            return Self::refuse(group, connection, request.number, io);
+        }
         if member.refuses(connection, &request) {
             if member.0.replica.is_too_large() {
                 // A quiesced group has no timer by which it would measure its state again.

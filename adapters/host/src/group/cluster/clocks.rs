@@ -93,6 +93,11 @@ impl Clocks {
         self.differing.len() > self.others.div_ceil(2)
     }
 
+    /// Whether most of so many running nodes, this one included, are not known to have another time.
+    pub(super) fn is_shared_by_most(&self, running: usize) -> bool {
+        self.differing.len() * 2 < running
+    }
+
     /// Whether the clock of a node is the wrong one.
     pub(super) fn is_wrong(&self, node: NodeId, me: NodeId) -> bool {
         if self.is_own_wrong() { node == me } else { self.differing.contains_key(&node) }

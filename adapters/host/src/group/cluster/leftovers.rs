@@ -4,6 +4,7 @@
 use super::Io;
 use super::alone::seen;
 use super::driver::Driver;
+use super::refounding::lacks_partner;
 use super::wire::{Topic, encode_marked};
 use crate::group::degraded::Missing;
 use crate::service::Service;
@@ -85,6 +86,7 @@ impl<S: Service> Driver<S> {
         let merges = self.alone.merges.as_ref().filter(|_| !self.view.lacks_placements())?;
         match message {
             Message::Offer(key) => {
+                self.node.group(key.0).filter(|it| !lacks_partner(it.raft(), &self.view))?;
                 let state = seen(&self.node, key.0).filter(|it| it.present.leads)?.present.state;
                 self.send_leftover(from, Message::Wanted(key, merges.wanted(state)), io);
             }

@@ -30,7 +30,7 @@ pub(super) struct GroupView<'a, S: Service, I> {
     pub(super) replica: &'a Replica<State<S>>,
     database: Option<&'a mut Open<S>>,
     node: &'a Node<State<S>>,
-    view: &'a View,
+    pub(super) view: &'a View,
     alone: &'a mut DegradedGroups<S>,
     backup: &'a mut Kept,
     commits: &'a Durations,

@@ -65,6 +65,9 @@ impl<S: Service> Driver<S> {
         for (group, placement) in &map.groups {
             let replicas = placement.members.iter().map(|it| match it.course {
                 Course::Joins => (it.node.number(), Presence::Joins),
+                Course::Leaves if placement.given_up().any(|other| other == it) => {
+                    (it.node.number(), Presence::Joins)
+                }
                 _ if !it.exists(&map.membership) => (it.node.number(), Presence::Lost),
                 _ => voter(*group, it.node),
             });

@@ -59,9 +59,14 @@ impl Membership {
         self.nodes.iter().filter(|it| it.1.incarnation.is_some()).map(|(node, it)| (*node, it))
     }
 
+    /// How many replicas a group gets on the nodes that stay, and for which `counts` is true.
+    pub(crate) fn replicas_among(&self, counts: impl Fn(NodeId) -> bool) -> usize {
+        let stay = self.present().filter(|it| !it.1.leaves && counts(it.0));
+        stay.count().min(self.replication_factor.into())
+    }
+
     /// Whether each group can still have all its replicas on the nodes for which `counts` is true, if this one leaves.
     pub(crate) fn can_spare(&self, node: NodeId, counts: impl Fn(NodeId) -> bool) -> bool {
-        let stay = self.present().filter(|it| it.0 != node && !it.1.leaves && counts(it.0));
-        stay.count() >= self.replication_factor.into()
+        self.replicas_among(|it| it != node && counts(it)) >= self.replication_factor.into()
     }
 }

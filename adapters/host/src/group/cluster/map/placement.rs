@@ -128,7 +128,7 @@ impl Placement {
 
     /// The replicas that were to join a single one, and leave before the group has arrived with them. If the plan counted their votes, it
     /// would see no quorum, and never give the group another partner.
-    pub(super) fn given_up(&self) -> impl Iterator<Item = &Assignment> {
+    pub(crate) fn given_up(&self) -> impl Iterator<Item = &Assignment> {
         let mut staying = self.members.iter().filter(|it| it.course == Course::Stays);
         let only = staying.next().filter(|_| staying.next().is_none());
         self.members.iter().filter(move |it| {

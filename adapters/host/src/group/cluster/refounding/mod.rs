@@ -9,13 +9,16 @@
 //! 4. The placement lists no founders, so a node that lacks the state never begins the group empty (`Placement::refounded`).
 //! 5. Positions and terms begin at the present time, so tokens rise and no former log looks newer (`anew::refounded`).
 //! 6. A node that knows its map to be outdated serves no client, so a returning replica grants nothing (`View::lacks_placements`).
+//! 7. The founder takes no write while it lacks a second voter, so its death loses nothing new (`lacks_partner`).
 
 pub(crate) mod protocol;
 
 use super::directory::DIRECTORY;
 use super::driver::Driver;
 use super::map::change::Change;
+use super::map::placement::Course;
 use super::settings::LIMITS;
+use super::view::View;
 use super::wire::NODES;
 use super::{Io, anew, backup};
 use crate::logging::{Level, Line};
@@ -26,6 +29,7 @@ use crate::storage::shared_log::{Image, Task};
 use protocol::{Attempt, GOT, Holder, Log, Origin, Said, Step, Survey};
 use quorate::id::{GroupId, Index, NodeId};
 use quorate::limits::SNAPSHOT_RESERVE;
+use quorate::raft::Raft;
 use quorate::time::{Instant, Span};
 use serde::{Deserialize, Serialize};
 
@@ -48,7 +52,7 @@ struct Staged {
     attempt: Attempt,
     at: Index,
     beginning: anew::Beginning,
-    /// Whether the former replica knows that the wall clock was set forward. The group then counts no time since its state was written.
+    /// Whether the wall clock was set forward, or no former replica can tell. The group then counts no time since its state was written.
     is_held_back: bool,
 }
 
@@ -67,6 +71,15 @@ impl Refounding {
         let staged = records.get(&KEY).and_then(|it| postcard::from_bytes(it.first()?).ok());
         Self { file: None, staged, is_copied }
     }
+}
+
+/// Whether this leader is the only voter of a refounded group that should have more.
+#[inline]
+pub(super) fn lacks_partner(raft: &Raft, view: &View) -> bool {
+    raft.config().voters.is_empty()
+        && raft.leads()
+        && raft.configuration().voters().len() == 1
+        && view.membership().is_some_and(|it| it.replicas_among(|_| true) > 1)
 }
 
 impl<S: Service> Driver<S> {
@@ -90,7 +103,7 @@ impl<S: Service> Driver<S> {
                     slot: it.raft().config().me,
                     last: it.raft().log().last(),
                     configuration: *it.raft().configuration(),
-                    leads: self.takes_commands(group),
+                    leads: self.takes_commands(group) && !lacks_partner(it.raft(), &self.view),
                 }),
             }),
             Step::Put(attempt, offset, bytes) => match self.file_of(group, attempt) {
@@ -137,11 +150,16 @@ impl<S: Service> Driver<S> {
         })?;
         let holder =
             |node: NodeId| Holder { node, address: self.view.address(node), runs: self.runs(node) };
+        // A voter that has died keeps its place until its node leaves.
+        let dead =
+            placement.members.iter().filter(|it| it.course == Course::Stays && !self.runs(it.node));
+        let places = usize::from(map.membership.replication_factor).saturating_sub(dead.count());
         Ok(Said::Survey(Survey {
             cluster: map.membership.identity,
             epoch: placement.epoch,
             reached: placement.reached(),
             holders: placement.existing(&map.membership).map(|it| holder(it.node)).collect(),
+            wanted: map.membership.replicas_among(|it| self.runs(it)).min(places),
             origin: directory.origin(group),
         }))
     }
@@ -189,13 +207,16 @@ impl<S: Service> Driver<S> {
         }
         let me = self.view.me;
         let backup = Backup::from_bytes(&file).map_err(|why| format!("the backup {why}"))?;
-        if self.clocks.is_own_wrong() {
-            return Err(format!("the clock of node {me} differs from the others; set it first"));
+        let running = self.view.nodes().into_iter().filter(|it| self.runs(*it)).count();
+        if !self.clocks.is_shared_by_most(running) {
+            return Err(format!(
+                "the clock of node {me} differs from the others; correct the wrong one first"
+            ));
         }
         let begun = anew::refounded(&backup, (self.settings.state)(), above, self.now);
         let (at, beginning) = begun.map_err(|why| format!("node {me}: {why}"))?;
-        let is_held_back =
-            self.node.group(group).is_some_and(|it| it.held_back(self.now) > Span::ZERO);
+        let former = self.node.group(group).filter(|it| it.raft().log().last().index > Index::ZERO);
+        let is_held_back = former.is_none_or(|it| it.held_back(self.now) > Span::ZERO);
         let staged = Staged { group, attempt, at, beginning, is_held_back };
         self.store_aside(KEY, (true, 0), postcard::to_stdvec(&staged).unwrap_or_default(), io);
         (self.refounding.staged, self.refounding.is_copied) = (Some(staged), false);

@@ -72,6 +72,8 @@ pub(crate) struct Survey {
     /// An entry that the group has had.
     pub(crate) reached: Index,
     pub(crate) holders: Vec<Holder>,
+    /// How many replicas it can have on the nodes that run.
+    pub(crate) wanted: usize,
     pub(crate) origin: Option<Origin>,
 }
 
