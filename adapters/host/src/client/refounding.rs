@@ -141,7 +141,7 @@ impl Command<'_> {
             let at = origin.ok_or_else(|| Halt::Refused(format!(
                 "group {group} has a quorum that runs, so it need not lose anything; for a lost node use `quorate group replace` or `quorate leave`"
             )))?;
-            if !is_whole(&running, survey.wanted) || !self.are_fenced(survey.cluster) {
+            if !is_whole(&running, survey.wanted) || !self.are_fenced(&survey) {
                 return Err(Halt::NotYet(None));
             }
             return Ok(Refounded {
@@ -197,10 +197,13 @@ impl Command<'_> {
         )))
     }
 
-    /// Whether each former replica that ran has a map without it.
-    fn are_fenced(&mut self, cluster: u64) -> bool {
+    /// Whether each former replica that ran has a map without it, or its node has left the cluster and ended.
+    fn are_fenced(&mut self, survey: &Survey) -> bool {
         let (former, all) = self.offer.as_ref().map(|it| (it.epoch, it.survivors.clone())).unzip();
-        all.iter().flatten().all(|it| self.look(cluster, it).is_some_and(|it| it.0 > former))
+        all.iter().flatten().all(|it| match self.look(survey.cluster, it) {
+            Some((epoch, _)) => epoch > former,
+            None => !survey.nodes.contains(&it.node),
+        })
     }
 
     /// Gives the founder the backup, or lets it make one of its replica. Returns that.

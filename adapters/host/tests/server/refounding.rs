@@ -44,7 +44,8 @@ fn run_for(
     backup: Option<&Backup>,
     stopped: &[u8],
 ) -> Result<Refounded, String> {
-    let (nodes, random) = ([format!("127.0.0.1:700{}", world.live()[0])], world.millis() << 16);
+    let nodes = Vec::from_iter(world.live().iter().take(2).map(|it| format!("127.0.0.1:700{it}")));
+    let random = world.millis() << 16;
     let stopped = Vec::from_iter(stopped.iter().map(|it| NodeId::new((*it).into())));
     refound(&mut Line(world, requests), (&nodes, random), (ONE, backup), &stopped)
         .map_err(|it| it.to_string())
@@ -297,4 +298,16 @@ fn a_group_is_lost_twice_and_all_nodes_lose_power() {
         world.pass(5_000);
         assert_eq!([7, 9].map(|it| grant(&mut world, it)), [None; 2]);
     }
+}
+
+/// Without its former replica that node has left, and ends.
+#[test]
+fn the_command_does_not_wait_for_a_survivor_that_was_leaving() {
+    let (mut world, all, _) = with_group(World::running(Of::Placed(Placed::of(7))));
+    world.dismiss(all[0]);
+    all[1..].iter().for_each(|id| drop(world.crash(*id)));
+    world.pass(2_000);
+    run_for(&mut world, 300, None, &all[1..]).unwrap();
+    assert!(!world.live().contains(&all[0]));
+    assert_eq!(grant(&mut world, 8), None);
 }

@@ -158,6 +158,7 @@ impl<S: Service> Driver<S> {
             cluster: map.membership.identity,
             epoch: placement.epoch,
             reached: placement.reached(),
+            nodes: map.membership.present().map(|it| it.0).collect(),
             holders: placement.existing(&map.membership).map(|it| holder(it.node)).collect(),
             wanted: map.membership.replicas_among(|it| self.runs(it)).min(places),
             origin: directory.origin(group),

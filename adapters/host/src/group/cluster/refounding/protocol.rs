@@ -71,6 +71,8 @@ pub(crate) struct Survey {
     pub(crate) epoch: u64,
     /// An entry that the group has had.
     pub(crate) reached: Index,
+    /// All nodes of the cluster.
+    pub(crate) nodes: Vec<NodeId>,
     pub(crate) holders: Vec<Holder>,
     /// How many replicas it can have on the nodes that run.
     pub(crate) wanted: usize,
