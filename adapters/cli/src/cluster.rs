@@ -22,8 +22,10 @@ use std::time::Duration;
 #[derive(Subcommand, Debug)]
 pub(crate) enum ClusterCommand {
     /// Add a node, and move its share of the replicas to it. Start it first, with --join. The file must list it.
+    ///
+    /// For a member that has moved: start it at its new addresses, and give its own file. The cluster takes them from there.
     Add {
-        /// The id of the new node, which is above those of all others.
+        /// The id of the node. That of a new one is above those of all others.
         #[arg(value_name = "ID", value_parser = number)]
         node: u64,
         #[command(flatten)]
@@ -157,11 +159,16 @@ impl Signed {
 
 pub(crate) fn run(command: &ClusterCommand) -> Verdict {
     let tell = &mut |moved| crate::output::tell(&format!("{moved} replicas have moved so far"));
+    let mut has_readdressed = false;
     let (moved, what) = match *command {
-        ClusterCommand::Add { node, ref signed } => (
-            signed.run(|it| it.add_node(NodeId::new(node), tell))?,
-            format!("node {node} is added"),
-        ),
+        ClusterCommand::Add { node, ref signed } => {
+            let moved = signed.run(|it| {
+                it.add_node(NodeId::new(node), tell)
+                    .inspect(|_| has_readdressed = it.has_readdressed())
+            })?;
+            let what = if has_readdressed { "has its new addresses" } else { "is added" };
+            (moved, format!("node {node} {what}"))
+        }
         ClusterCommand::Remove { node, ref signed } => (
             signed.run(|it| it.remove_node(NodeId::new(node), tell))?,
             format!("node {node} is removed, and may be stopped"),
@@ -181,7 +188,7 @@ pub(crate) fn run(command: &ClusterCommand) -> Verdict {
         }
         ClusterCommand::Show { ref signed, json } => return show_nodes(signed, json),
     };
-    if moved == 0 && matches!(command, ClusterCommand::Add { .. }) {
+    if moved == 0 && !has_readdressed && matches!(command, ClusterCommand::Add { .. }) {
         crate::output::tell(
             "if another node is down, replicas move only when you remove it, or start it and run `quorate cluster balance`",
         );

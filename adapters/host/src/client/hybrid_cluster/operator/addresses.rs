@@ -12,6 +12,13 @@ use quorate::codec::Codec;
 use quorate::id::{Members, NodeId};
 
 impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
+    /// Whether [`add_node`](Self::add_node) has changed the addresses of a member.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn has_readdressed(&self) -> bool {
+        self.has_readdressed
+    }
+
     /// Lists the addresses in a member's own file, and returns whether they are new. Those in other files may work only on their machines.
     pub(super) fn readdress(
         &mut self,
@@ -36,6 +43,7 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
             return self.late(&format!("node {id}"), &why);
         }
         self.amend(Amendment::Addresses(slot, new), "the node has left; add it anew")?;
+        self.has_readdressed = true;
         let directory = self.directory()?;
         if self.await_version(&directory, Members::only(slot)).is_empty() {
             return Ok(true);

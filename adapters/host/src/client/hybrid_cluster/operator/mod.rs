@@ -46,6 +46,7 @@ pub struct Operator<'a, S, T> {
     transport: &'a mut T,
     /// How long each step may take. A procedure has no limit while its steps succeed.
     within: Span,
+    has_readdressed: bool,
     is_forced: bool,
 }
 
@@ -68,7 +69,7 @@ impl<'a, S: Service<Command: Codec>, T: Transport<S>> Operator<'a, S, T> {
     /// Changes need a client that is [the operator's](Client::of_operator).
     #[doc(hidden)]
     pub const fn new(client: &'a mut Client<S>, transport: &'a mut T, within: Span) -> Self {
-        Self { client, transport, within, is_forced: false }
+        Self { client, transport, within, has_readdressed: false, is_forced: false }
     }
 
     /// Lets the next procedures finish a move, or change the nodes, although a group is left without a quorum that runs.
