@@ -43,7 +43,6 @@ pub(super) fn run(
         done.at
     ))?;
     show(
-        "a stopped node drops its former replica once it has caught up; start only one at a time, or remove it for good with \
-         `quorate cluster remove`",
+        "a stopped node drops its former replica when it reaches the others; do not start it where it is cut off from them",
     )
 }

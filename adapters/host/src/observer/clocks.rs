@@ -59,9 +59,16 @@ pub(super) struct Clocks {
     silent_until: Instant,
     /// Whether the log has said that the time is held back, since it was last not.
     has_said_held_back: bool,
+    /// Whether the group alone was restored, in a cluster.
+    pub(super) is_restored: bool,
 }
 
 impl Clocks {
+    /// How far a restored group is behind because it has gone on from the time of its backup. No clock is to blame for that.
+    fn excused<S: Service>(&self, now: Now, replica: &Replica<S>) -> Span {
+        if self.is_restored { replica.held_back(now) } else { Span::ZERO }
+    }
+
     /// Records whether the replica has refused an entry in this step because of its timestamp.
     pub(super) const fn stepped(&mut self, has_refused: bool) {
         self.has_refused = has_refused;
@@ -98,10 +105,11 @@ impl Clocks {
     ) -> Option<(Span, Span)> {
         let clock = Stamp::at_millis(now.wall?.as_millis());
         if replica.raft().leads() {
-            return Some((replica.held_back(now), replica.clock().last().since(clock)));
+            let ahead = if self.is_restored { Span::ZERO } else { replica.held_back(now) };
+            return Some((ahead, replica.clock().last().since(clock)));
         }
         let group = self.time_of_group(now.mono)?;
-        Some((clock.since(group), group.since(clock)))
+        Some((clock.since(group.after(self.excused(now, replica))), group.since(clock)))
     }
 
     /// The newest timestamp, and the time that has passed since.
@@ -176,6 +184,9 @@ impl Clocks {
         replica: &Replica<S>,
         name: impl Fn(Slot) -> Option<NodeId>,
     ) -> Option<String> {
+        if self.excused(now, replica) > Span::ZERO {
+            return None;
+        }
         // After a pause of this node, messages that waited seem old. So two of them must say the same.
         let lasts = |it: &Fresh| it.ahead_since.is_some_and(|since| it.at >= since.after(LASTS));
         if let Some(fresh) = self.fresh.filter(|it| lasts(it) && !replica.raft().leads())

@@ -123,6 +123,11 @@ impl Observer {
         self.unused = lines.to_vec();
     }
 
+    /// Notes that the group alone was restored, in a cluster.
+    pub(crate) const fn note_restored(&mut self) {
+        self.clocks.is_restored = true;
+    }
+
     /// Takes the lines about where the node's file differs from the group's state, and logs the new ones.
     pub(crate) fn note_differences(&mut self, lines: Vec<String>) {
         let before = std::mem::take(&mut self.differences);

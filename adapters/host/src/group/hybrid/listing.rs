@@ -11,14 +11,25 @@ use quorate::lease::Name;
 /// The most differences that a node names one by one.
 const NAMED: usize = 8;
 
-/// The key and the holder of each `[[client]]`, and [`Config::of_cluster`]. No file is to blame for a difference in these.
-pub(crate) struct Tables(SortedMap<ClientId, (PublicKey, Option<Name>)>, pub(super) Vec<ClientId>);
+/// The key and the holder of each `[[client]]`, and the keys of [`Config::of_cluster`]. No file is to blame for a difference in these.
+pub(crate) struct Tables(
+    SortedMap<ClientId, (PublicKey, Option<Name>)>,
+    pub(super) SortedMap<ClientId, Option<PublicKey>>,
+);
 
 impl Tables {
     pub(crate) fn of(config: &Config) -> Self {
         let holders: SortedMap<_, _> = config.holders.iter().copied().collect();
         let table = |(client, key)| (client, (key, holders.get(&client).copied()));
-        Self(config.clients().map(table).collect(), config.of_cluster.clone())
+        let all: SortedMap<_, _> = config.clients().map(table).collect();
+        let of_cluster =
+            config.of_cluster.iter().map(|it| (*it, all.get(it).map(|it| it.0))).collect();
+        Self(all, of_cluster)
+    }
+
+    /// Whether the directory has another key for a client than the group, or none. Then no key counts (K10).
+    pub(super) fn overrules(&self, client: ClientId, listed: &Listed) -> bool {
+        self.1.get(&client).is_some_and(|it| *it != listed.key.map(PublicKey::new))
     }
 
     /// The first clients that the group lacks. Client zero follows the last one.
@@ -35,7 +46,7 @@ impl Tables {
 
     /// Where the file differs from the group, in lines that say what to do.
     pub(super) fn differences(&self, listed: &Clients) -> Vec<String> {
-        let is_own = |client: &ClientId| self.1.binary_search(client).is_err();
+        let is_own = |client: &ClientId| !self.1.contains_key(client);
         let own = self.0.iter().filter(|it| is_own(it.0));
         let in_file = own.filter_map(|(client, table)| match listed.get(*client) {
             Some(it) => difference(client.number(), *table, it),
@@ -99,12 +110,22 @@ pub(super) fn holder_words(holder: Option<Name>) -> String {
 }
 
 /// Tells the verifier what the group has listed. Returns the clients whose keys may have changed.
-pub(super) fn give_keys(listed: &Clients, verifier: &Verifier) -> Vec<ClientId> {
-    let of_files = listed.iter().filter(|it| !it.1.is_from_operator);
+pub(super) fn give_keys(
+    listed: &Clients,
+    tables: Option<&Tables>,
+    verifier: &Verifier,
+) -> Vec<ClientId> {
+    let is_overruled =
+        |it: &(ClientId, &Listed)| tables.is_some_and(|all| all.overrules(it.0, it.1));
+    let of_files = listed.iter().filter(|it| !it.1.is_from_operator && !is_overruled(it));
     verifier.accept_foreign_clients(
         of_files.filter_map(|(client, it)| Some((client, PublicKey::new(it.key?)))),
     );
-    verifier.replace_client_keys(&keys(listed, &verifier.member_keys()))
+    let overruled = Vec::from_iter(listed.iter().filter(is_overruled).map(|it| it.0));
+    let mut all = tables.map(|it| it.1.clone()).unwrap_or_default();
+    all.extend(keys(listed, &verifier.member_keys()));
+    all.extend(overruled.iter().map(|it| (*it, None)));
+    [verifier.replace_client_keys(&Vec::from_iter(all)), overruled].concat()
 }
 
 /// The keys that count instead of the file's: what the operator has listed, and those with which members sign their offers.

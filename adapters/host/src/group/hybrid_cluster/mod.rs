@@ -14,6 +14,9 @@
 //!   group quiesce.
 //! - **K7** A restored group signs, sends and stores under generations that it has never had: `Placement::next_life`.
 //! - **K8** Its replicas start only when each former one has ended durably, or is declared stopped: `Life::is_open`.
+//! - **K9** After a start, a replica does not run while `f + 1` nodes say that its group has a later life, or may be about to:
+//!   `RollCall::clearance` in the server.
+//! - **K10** A member takes no key that the directory has replaced, even if its group still lists it: `Tables::overrules`.
 
 pub(crate) mod annex;
 pub mod directory;

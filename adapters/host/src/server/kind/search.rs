@@ -64,6 +64,13 @@ impl Searching {
         if let Stage::Pauses(until) = self.stage { Some(until) } else { None }
     }
 
+    /// Ends the present pause at this time, or before.
+    pub(super) fn ask_by(&mut self, at: Instant) {
+        if let Stage::Pauses(until) = &mut self.stage {
+            *until = at.min(*until);
+        }
+    }
+
     pub(super) fn greet(
         &mut self,
         io: &mut Io,

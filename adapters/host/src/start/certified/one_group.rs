@@ -6,11 +6,11 @@ use crate::client::hybrid_cluster::operator::Operator;
 use crate::client::hybrid_cluster::operator::lives::Lost;
 use crate::client::session::Failure;
 use crate::group::hybrid::certified_backup::{Signers, checked};
+use crate::group::hybrid::seating::REUSING;
 use crate::group::hybrid_cluster::annex::Life;
 use crate::group::hybrid_cluster::site::Site;
 use crate::service::Service;
 use crate::signing::state_digest;
-use crate::start::hybrid_cluster::rules;
 use crate::storage::backup::{self, Backup};
 use quorate::StateMachine as _;
 use quorate::codec::Codec;
@@ -122,8 +122,10 @@ fn life<S: Service<Command: Codec>>(
     let why = "the group was restored too often; restore the whole cluster with `quorate restore`";
     let generation = lost.placement.next_life().ok_or_else(|| refusal(why))?;
     let (members, mut charter) = (Members::first(founders.len()), Vec::new());
-    let mut first = first(replica, (at, members), |_| ())?;
-    first.rules = first.rules.max(rules());
+    // With lower rules the group would begin at civil time, which may have been set past the end of a lease (C24). All nodes know these.
+    let rules = replica.state().rules_number().unwrap_or_default().max(REUSING);
+    let mut first = first(replica, (at, members), |it| it.set_rules_number(rules))?;
+    first.rules = rules;
     let begun = first.charter::<S>(members, &Limits::default()).map_err(refusal)?;
     let begun = begun.charter().clone().in_generation(generation);
     begun.snapshot(&mut charter).map_err(|_| refusal(backup::Error::State))?;

@@ -29,12 +29,12 @@ const EVE: u8 = 93;
 const SHORT: Span = Span::secs(3);
 
 #[track_caller]
-fn fails_with<T>(outcome: Result<T, Failure>, words: &str) {
+pub(super) fn fails_with<T>(outcome: Result<T, Failure>, words: &str) {
     let why = outcome.map(drop).unwrap_err().to_string();
     assert!(why.contains(words), "{why}");
 }
 
-fn set_client(rig: &mut Rig, id: u8, key: Option<u8>) -> Result<usize, Failure> {
+pub(super) fn set_client(rig: &mut Rig, id: u8, key: Option<u8>) -> Result<usize, Failure> {
     let (mut client, mut wires) = (rig.client(OPERATOR, 1), Wires::default());
     Operator::new(&mut client, &mut Line(&mut rig.world, &mut wires), SHORT).set_client(
         ClientId::new(id.into()),
@@ -59,7 +59,7 @@ fn token(rig: &mut Rig, id: u8, number: u64) -> Option<u64> {
     }
 }
 
-fn nodes_with(rig: &Rig, number: u64) -> Vec<u8> {
+pub(super) fn nodes_with(rig: &Rig, number: u64) -> Vec<u8> {
     let mut all = Vec::from_iter(
         rig.directory(1).groups[&group(number)].seats.iter().map(|it| it.number() + 1),
     );
@@ -67,18 +67,23 @@ fn nodes_with(rig: &Rig, number: u64) -> Vec<u8> {
     all
 }
 
-fn backup(rig: &mut Rig, id: u8, number: u64) -> Backup {
+pub(super) fn backup(rig: &mut Rig, id: u8, number: u64) -> Backup {
     rig.operate(1, |it| certify(it, group(number))).unwrap();
     let (end, mut download) = (rig.world.connect(7_000 + u16::from(id)), Download::certified());
     end.send(Kind::Hello, group(number), &Hello::Client);
     rig.world.pass(2_000);
     end.arrived();
-    end.put(&download.request(group(number)).unwrap());
-    rig.world.pass(10);
-    download.hear(end.take::<Reply<_, _>>(Kind::Reply, group(number)).body).unwrap().unwrap()
+    loop {
+        end.put(&download.request(group(number)).unwrap());
+        rig.world.pass(50);
+        let reply = end.take::<Reply<_, _>>(Kind::Reply, group(number));
+        if let Some(it) = download.hear(reply.body).unwrap() {
+            return it;
+        }
+    }
 }
 
-fn restore_first(
+pub(super) fn restore_first(
     rig: &mut Rig,
     source: Source<'_>,
     stopped: &[NodeId],
@@ -103,22 +108,23 @@ fn clients_are_added_and_locked_out_in_present_and_later_groups() {
 }
 
 #[test]
-fn a_group_that_misses_a_lockout_is_named_by_the_command_and_in_the_log() {
+fn a_group_that_misses_a_new_key_is_named_by_the_command_and_in_the_log() {
     let mut rig = Rig::with_groups(7, 4, 2);
     rig.world.pass(3_000);
     let nodes = nodes_with(&rig, 1);
     let down = [nodes[2], nodes[3]].map(|id| (id, rig.world.crash(id)));
     rig.world.pass(2_000);
-    fails_with(set_client(&mut rig, BOB, None), "group 1");
+    fails_with(set_client(&mut rig, BOB, Some(EVE)), "group 1");
     for _ in 0..600 {
         rig.world.jump(100);
         rig.world.pass(2);
     }
-    assert_eq!(rig.world[nodes[0]].said("client 92 is still valid in group 1"), 1);
+    assert_eq!(rig.world[nodes[0]].said("client 92 is missing in group 1"), 1);
     down.into_iter().for_each(|(id, computer)| rig.start(id, computer));
     rig.world.pass(3_000);
     assert_eq!(token(&mut rig, BOB, 1), None);
-    assert_eq!(set_client(&mut rig, BOB, None), Ok(2));
+    assert_eq!(set_client(&mut rig, BOB, Some(BOB)), Ok(2));
+    assert!(token(&mut rig, BOB, 1).is_some());
 }
 
 #[test]

@@ -19,7 +19,7 @@ use quorate_host::service::Service;
 use quorate_host::service::either::Extended;
 use std::ops::RangeInclusive;
 
-fn increment() -> Command {
+pub(super) fn increment() -> Command {
     Extended::Second(data::Command::Add { name: Name::new("count").unwrap(), amount: 1 })
 }
 

@@ -5,6 +5,7 @@ mod batches;
 mod clock_steps;
 mod life;
 mod load;
+mod restored;
 mod review;
 pub(crate) mod rig;
 mod rules;

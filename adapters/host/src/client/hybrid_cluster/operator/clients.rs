@@ -60,8 +60,8 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
         named(late.into_iter()).map_or(Ok(count), |groups| {
             self.late(
                 &groups,
-                "did not take the change, and all others did; a former key cannot connect any more, but a node that lies could use it \
-                 there; start the nodes that are down, and run the command again",
+                "did not take the change, and all others did; a former key is refused there too, but a new key or holder does not \
+                 count yet; start the nodes that are down, and run the command again",
             )
         })
     }

@@ -203,9 +203,15 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
         }
         let (group, generation, state) =
             (lost.group, lost.placement.generation, state_digest(state));
+        let at = life.at;
         self.amend(Amendment::Restore { group, generation, founders, state, life }, OVERTAKEN)?;
         let directory = self.directory()?;
-        self.read_life(group, (directory, lost.nodes), lost.stopped)
+        let begun = self.read_life(group, (directory, lost.nodes), lost.stopped)?;
+        if begun.life.as_ref().is_some_and(|it| it.at == at) {
+            Ok(begun)
+        } else {
+            refused(OVERTAKEN)
+        }
     }
 
     /// Starts the new replicas once the former ones have ended, and waits until they need the first state no more.

@@ -33,13 +33,14 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
 
     /// Takes the clients that the directory of its cluster lists now.
     pub(crate) fn follow_cluster(&mut self, config: &Config) {
+        let listed = self.council.council().state().charter().clients();
         if let Some(tables) = &mut self.clients.tables {
-            tables.1.clone_from(&config.of_cluster);
+            tables.1 = Tables::of(config).1;
+            give_keys(listed, Some(tables), &self.council.verifier());
             self.clients.changes = None;
             return;
         }
         // This is the directory. Its charter lacks them if the cluster was restored.
-        let listed = self.council.council().state().charter().clients();
         let new = config.clients().filter(|it| {
             config.of_cluster.binary_search(&it.0).is_ok() && listed.get(it.0).is_none()
         });
@@ -55,7 +56,13 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
     /// Whether a request with a signature that was valid may go to the council now. Otherwise its client sends it again.
     pub(super) fn admits(&self, request: &Understood<Rules<S>>) -> bool {
         let listed = self.council.council().state().charter().clients();
-        match listed.get(request.signed.client) {
+        let client = request.signed.client;
+        match listed.get(client) {
+            Some(it)
+                if self.clients.tables.as_ref().is_some_and(|all| all.overrules(client, it)) =>
+            {
+                false
+            }
             // The operator may have changed the key since the signature was checked.
             Some(it) if it.is_from_operator => {
                 self.verifier().request(request.signed.clone(), true).is_ok()
@@ -75,7 +82,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         let listed = self.council.council().state().charter().clients();
         if self.clients.changes.replace(listed.changes()) != Some(listed.changes()) {
             self.clients.offers_at = Some(now.mono);
-            let changed = give_keys(listed, &self.council.verifier());
+            let changed = give_keys(listed, self.clients.tables.as_ref(), &self.council.verifier());
             let lines = self.clients.tables.as_ref().map(|it| it.differences(listed));
             self.node.driver.observer_mut().note_differences(lines.unwrap_or_default());
             changed

@@ -37,7 +37,7 @@ impl HybridClusterNode {
         if self.remind_at.take_if(|at| *at <= io.now.mono).is_none() {
             return;
         }
-        // A member that has not listed its clients yet may still take a former key.
+        // A member that has not listed its clients yet may still list a former key.
         let mut is_open = self.groups.iter().any(|it| !it.1.standing().is_ready);
         for line in self.former_key().into_iter().chain(self.other_address()) {
             io.warn(line);
@@ -50,12 +50,11 @@ impl HybridClusterNode {
         self.groups.directory.annex.clients.iter().find_map(|(client, (key, _))| {
             let has_former = |it: &Replica| {
                 let listed = it.member().and_then(|it| it.key_of(*client));
-                listed.is_some() && listed != *key
+                key.is_some() && listed.is_some() && listed != *key
             };
             let open = self.groups.iter().filter(|it| it.0 != DIRECTORY && has_former(it.1));
             Some(format!(
-                "a former key of client {client} is still valid in {}; it cannot connect to this node, but a node that lies could use it; \
-                 run `quorate council client {client}` again",
+                "the new key of client {client} is missing in {}, so its commands wait there; run `quorate council client {client}` again",
                 named(open.map(|it| it.0))?
             ))
         })

@@ -4,6 +4,7 @@ use super::gate::Gate;
 use super::member::{Allowance, AnyMember, Recipe};
 use super::outlet::Outlet;
 use super::replica::{Origin, Replica};
+use super::roll_call::Clearance;
 use crate::config::hybrid_cluster::Config;
 use crate::group::Stopped;
 use crate::group::hybrid::StartError;
@@ -134,6 +135,7 @@ impl Groups {
         it.add(DIRECTORY, first);
         for (group, place) in it.seats(out) {
             it.found(group, place, open(group, place)?);
+            it.get_mut(group).into_iter().for_each(|it| it.clearance = Clearance::Awaited);
         }
         for ((group, place), records) in records {
             let (store, _) = Store::open(group, place, records).ok_or(StartError::Record)?;
@@ -267,6 +269,20 @@ impl Groups {
     pub(super) fn for_each(&mut self, change: impl Fn(&mut Replica)) {
         self.all.values_mut().for_each(|it| change(&mut it.replica));
         self.stirred.extend(self.all.keys());
+    }
+
+    /// Tells each replica, by its group and its life, whether it may run.
+    pub(super) fn clear(
+        &mut self,
+        io: &mut Io,
+        out: &mut Outlet,
+        of: impl Fn((GroupId, u32)) -> Clearance,
+    ) {
+        for (group, Entry { replica, .. }) in self.all.iter_mut().filter(|it| *it.0 != DIRECTORY) {
+            if replica.clear(io, out, of((*group, replica.place().1))) {
+                self.stirred.insert(*group);
+            }
+        }
     }
 
     fn sweep(&mut self, now: Now) {

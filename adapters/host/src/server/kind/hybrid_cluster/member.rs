@@ -168,6 +168,8 @@ pub(super) trait AnyMember: Send {
     /// The answer to a [question](crate::group::hybrid_cluster::wire::ToNode::Question).
     fn answer(&self, number: u64) -> Option<String>;
     fn standing(&self) -> Standing;
+    /// Whether it is proved to be no member of a later generation.
+    fn is_left_out(&self) -> bool;
     /// The rules number of its charter.
     fn rules(&self) -> RulesNumber;
     /// Whether it measures time (C24) or its clients end epochs (C25), and it has not begun to raise that number to this one.
@@ -458,6 +460,10 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
             && !self.served.member.council.is_joining()
             && self.served.member.has_all_clients();
         Standing { is_ready, accused: self.served.member.council.accused(), ..Standing::default() }
+    }
+
+    fn is_left_out(&self) -> bool {
+        self.served.member.is_left_out()
     }
 
     fn report(&mut self) -> Option<Report> {

@@ -13,6 +13,7 @@ mod observing;
 mod outlet;
 mod port;
 mod replica;
+mod roll_call;
 mod spreading;
 
 pub(in crate::server) use member::RecipeFor;
@@ -27,7 +28,7 @@ use crate::group::Stopped;
 use crate::group::hybrid::generation::Answers;
 use crate::group::hybrid::{Search, StartError};
 use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory};
-use crate::group::hybrid_cluster::wire::items;
+use crate::group::hybrid_cluster::wire::{Carried, items};
 use crate::server::connections::Peer;
 use crate::server::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
 use crate::server::disks::{Durable, Shared};
@@ -38,6 +39,7 @@ use crate::signing::Speaker;
 use crate::signing::words::Names;
 use crate::start::hybrid_cluster::Own;
 use crate::storage::asides::Records;
+use crate::wire::diagnostics::LIVES;
 use crate::wire::frame;
 use groups::Groups;
 use liveness::Liveness;
@@ -61,6 +63,7 @@ pub(in crate::server) struct HybridClusterNode {
     nodes: Members,
     names: Names,
     liveness: Liveness,
+    roll_call: roll_call::RollCall,
     spreading: spreading::Spreading,
     /// The generation and the configuration with which the directory's member has started.
     entered: Option<Box<(u32, crate::config::hybrid::Config)>>,
@@ -121,6 +124,7 @@ impl HybridClusterNode {
             searching: join
                 .map(|it| Searching::every(newcomer::BETWEEN, now, file.clone(), search(it))),
             proof: None,
+            roll_call: roll_call::RollCall::default(),
             spreading: spreading::Spreading::default(),
             entered: None,
             remind_at: None,
@@ -153,13 +157,18 @@ impl HybridClusterNode {
                 self.spreading.hear(io.now.mono, node, id, self.liveness.silent.contains(node));
                 self.liveness.hear(io.now.mono, node);
                 for (group, carried, bytes) in items(body) {
-                    let wanted = self
-                        .groups
-                        .get_mut(group)
-                        .and_then(|it| it.receive(io, &mut self.out, node, (carried, bytes)));
-                    wanted.into_iter().for_each(|it| {
-                        self.port.verification.offer(io, (id, from), it, bytes.len())
-                    });
+                    match carried {
+                        Carried::Question(LIVES) => self.tell_lives(node),
+                        Carried::Answer(LIVES) => self.hear_lives(node, bytes),
+                        _ => {
+                            let wanted = self.groups.get_mut(group).and_then(|it| {
+                                it.receive(io, &mut self.out, node, (carried, bytes))
+                            });
+                            wanted.into_iter().for_each(|it| {
+                                self.port.verification.offer(io, (id, from), it, bytes.len())
+                            });
+                        }
+                    }
                 }
                 Ok(())
             }
@@ -236,6 +245,7 @@ impl HybridClusterNode {
     fn turn(&mut self, io: &mut Io) -> Result<(), Stopped> {
         self.follow_nodes(io);
         self.search(io)?;
+        self.call_roll(io);
         self.port.forget(io);
         self.remind(io);
         self.hear_valid(io);

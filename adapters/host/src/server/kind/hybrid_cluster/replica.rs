@@ -3,6 +3,7 @@
 use super::member::{Allowance, AnyMember, Encoded, Recipe};
 use super::outlet::Outlet;
 use super::port::Unchecked;
+use super::roll_call::Clearance;
 use crate::config::hybrid::Config;
 use crate::config::hybrid_cluster::LEAST;
 use crate::group::hybrid::served::{Action, Said, Written};
@@ -47,7 +48,7 @@ enum Stage {
     Runs(Box<dyn AnyMember>),
     /// It waits until the log returns its records.
     Recalls,
-    /// It has handed over, because the node stops.
+    /// It has handed over, because the node stops, or it must not run any more.
     Ended,
 }
 
@@ -67,6 +68,7 @@ pub(super) struct Replica {
     origin: Origin,
     store: Store,
     stage: Stage,
+    pub(super) clearance: Clearance,
     accepted: AllAccepted,
     /// The generation in which it takes part, or will when it starts.
     generation: Option<u32>,
@@ -112,6 +114,7 @@ impl Replica {
             origin,
             store,
             stage: Stage::Recalls,
+            clearance: Clearance::Given,
             accepted: AllAccepted::default(),
             generation: None,
             members: Members::NONE,
@@ -175,8 +178,17 @@ impl Replica {
         let newest = self.site().map_or(u32::MAX, Site::newest);
         matches!(self.stage, Stage::Holds(_))
             && self.failure.is_none()
+            && self.clearance == Clearance::Given
             && self.site().and_then(|it| it.life.as_ref()).is_none_or(Life::is_open)
             && self.generation.is_some_and(|it| it <= newest)
+    }
+
+    /// Returns whether this is new. A replica that is denied keeps its records until the directory drops it.
+    pub(super) fn clear(&mut self, io: &mut Io, out: &mut Outlet, clearance: Clearance) -> bool {
+        if clearance == Clearance::Denied {
+            self.end(io, out, Stage::Ended);
+        }
+        replace(&mut self.clearance, clearance) != clearance
     }
 
     /// Starts the member, if it may.
