@@ -64,6 +64,12 @@ impl Folder {
         self.nodes.push(node.stderr(File::create(self.path(log)).unwrap()).spawn().unwrap());
     }
 
+    /// Kills the node that was started last.
+    pub(crate) fn kill_last(&mut self) {
+        let mut node = self.nodes.pop().unwrap();
+        node.kill().and_then(|()| node.wait()).unwrap();
+    }
+
     pub(crate) fn await_line(&self, log: &str, text: &str) {
         await_some(&format!("`{text}` in {log}"), || self.read(log).contains(text).then_some(()));
     }

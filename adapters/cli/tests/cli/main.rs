@@ -37,6 +37,7 @@ mod retired;
 mod rules;
 mod scripts;
 mod shared_key;
+mod sick_groups;
 mod simulations;
 mod status;
 mod supervised;

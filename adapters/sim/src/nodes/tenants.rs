@@ -55,13 +55,6 @@ pub(super) struct Tenants {
     answered: Option<Tenancy>,
 }
 
-impl Tenants {
-    /// The holders stop using the leases of a group. Their tokens are still compared with later ones.
-    pub(super) fn stop_holders(&mut self, group: GroupId) {
-        self.holds.iter_mut().filter(|it| it.0.group == group).for_each(|it| it.1.1 = 0);
-    }
-}
-
 impl Deployment {
     /// The token of a lease that this tenant counts on now.
     pub(super) fn token_of(&self, of: Tenancy) -> Option<Token> {

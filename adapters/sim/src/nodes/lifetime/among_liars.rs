@@ -14,7 +14,6 @@ use quorate::id::{GroupId, NodeId};
 use quorate_host::__private::among_liars::{Source, certify, restore};
 use quorate_host::client::backup::Download;
 use quorate_host::config::hybrid_cluster::Config;
-use quorate_host::service::rules::Policy;
 use quorate_host::storage::backup::Backup;
 use quorate_host::wire::protocol::Reply;
 use std::cell::Cell;
@@ -120,12 +119,7 @@ impl Deployment {
         lost: (GroupId, &[NodeId]),
         backups: &Backups,
     ) -> Verdict {
-        let has_rules_7 = self.rules == Policy::Raise;
         let recovers = self.world.rng.below(2) == 0;
-        // Below rules 7, a restored group begins at civil time. If the lost one was behind that, the operator must stop the holders that the command names.
-        if self.forward != 0 && !has_rules_7 {
-            self.tenants.stop_holders(lost.0);
-        }
         self.insist(&format!("restoring group {}", lost.0), &|it| {
             it.operate_cluster(file, &|it| {
                 let mut fetch =

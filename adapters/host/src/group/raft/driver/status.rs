@@ -36,7 +36,12 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         let replica = self.core.replica();
         survey.log(replica.raft(), self.core.applied(), |slot| self.node(slot));
         survey.most(replica.state().figures().into_iter().chain(size::figures(replica)));
-        survey.most(self.observer.clock_figures(now, replica));
+        // Each group may hold its time back by another amount, which says nothing about this node's clock.
+        let clocks =
+            self.observer.clock_figures(now, replica).zip([replica.held_back(now).as_millis(), 0]);
+        survey.most(
+            clocks.map(|((name, millis), held_back)| (name, millis.saturating_sub(held_back))),
+        );
     }
 
     /// What the node says to the question with this number, or else its status.
