@@ -136,9 +136,12 @@ impl GroupRecord {
         self.gate.asks() || self.copied.is_some() || self.rivals.is_some()
     }
 
-    /// Writes the file for the last time.
+    /// Writes the file for the last time. That promises nothing new, so a node ends cleanly even if it fails.
     pub(crate) fn close(&mut self) {
-        self.keep();
+        let kept = Kept::of(self.gate.kept(), self.outdated.clone());
+        if self.gate.is_used() && !self.is_closed {
+            self.to_write.push(Record::Progress(encode(&kept)));
+        }
         self.is_closed = true;
     }
 
