@@ -56,12 +56,17 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             // The detector answers only members that it watches.
             self.watch(now, host);
         }
+        // `note_heard` may have guessed the first incarnation, and the boot numbers of a node with many groups are far above that.
+        let known = self.detector.incarnation(node_of(from)).unwrap_or_default();
+        let plausible = |it: Incarnation| if it.may_follow(known) { it } else { known };
         let message = match sign {
             // A lying member could otherwise make this one doubt itself.
             Message::Ping { incarnation, number, .. } => {
-                Message::Ping { incarnation, number, doubts: None }
+                Message::Ping { incarnation: plausible(incarnation), number, doubts: None }
             }
-            Message::Pong { .. } => sign,
+            Message::Pong { incarnation, number } => {
+                Message::Pong { incarnation: plausible(incarnation), number }
+            }
         };
         self.sense(now, detector::Input::Message { from: node_of(from), message }, host);
     }

@@ -185,3 +185,14 @@ fn a_member_that_votes_twice_is_named_whether_the_evidence_can_be_written_or_not
         assert_eq!(world[1].stopped, None);
     }
 }
+
+#[test]
+fn a_ping_with_the_high_boot_number_of_a_cluster_gets_its_pong() {
+    let (mut world, link) = stalled();
+    let end = world.prove(KIND, member(1));
+    end.put(&pings(1));
+    let incarnation = Incarnation::new(7 << 32);
+    end.send(Kind::Member, GROUP, &Packet::Sign(Ping { incarnation, number: 2, doubts: None }));
+    world.settle();
+    assert_eq!(pongs(&link), 2);
+}
