@@ -78,7 +78,7 @@ impl Drop for Locked<'_> {
         let Surrounded { record, host, copy } = &mut *self.0;
         for change in record.to_write.drain(..) {
             match change {
-                Record::Group(bytes) | Record::Progress(bytes) => {
+                Record::Group(bytes) | Record::Progress(bytes) | Record::Last(bytes) => {
                     host.iter().for_each(|it| it.write(&bytes))
                 }
                 Record::CopyAccepted => copy.iter().for_each(|it| origin::accept(it)),

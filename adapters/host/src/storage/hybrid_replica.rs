@@ -318,6 +318,7 @@ impl Store {
             // A member of a hybrid group makes none of these.
             Record::Group(_)
             | Record::Progress(_)
+            | Record::Last(_)
             | Record::Clock(_)
             | Record::CopyAccepted
             | Record::Evidence(..)

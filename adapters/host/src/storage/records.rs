@@ -26,6 +26,8 @@ pub(crate) enum Record {
     Group(Vec<u8>),
     /// The same file, in which only the last entries of the peers are new.
     Progress(Vec<u8>),
+    /// The same when the node ends. Its last replies wait for this one.
+    Last(Vec<u8>),
     /// The data folder is no copy any more.
     CopyAccepted,
     /// Removes the file [`NEW`].
@@ -71,8 +73,8 @@ impl<P: Platform> Records<P> {
         match record {
             Record::Group(bytes) => group_file::write(disk, &bytes)
                 .map_err(|error| failed("the record of the group", &error))?,
-            // Nothing relies on it, and the next one replaces it.
-            Record::Progress(bytes) => drop(group_file::write(disk, &bytes)),
+            // No peer relies on these.
+            Record::Progress(bytes) | Record::Last(bytes) => drop(group_file::write(disk, &bytes)),
             Record::CopyAccepted => platform.accept_copy(folder),
             Record::Joined => remove(NEW).map_err(|error| DiskFailed(error.to_string()))?,
             // After a failure the member gets another message when one of the two starts again.

@@ -140,7 +140,7 @@ impl GroupRecord {
     pub(crate) fn close(&mut self) {
         let kept = Kept::of(self.gate.kept(), self.outdated.clone());
         if self.gate.is_used() && !self.is_closed {
-            self.to_write.push(Record::Progress(encode(&kept)));
+            self.to_write.push(Record::Last(encode(&kept)));
         }
         self.is_closed = true;
     }
