@@ -24,17 +24,15 @@ fn founded(kind: Kind, liars: usize) -> Deployment {
 }
 
 fn contend(it: &mut Deployment) -> Verdict {
-    // Too many liars can also forge a refusal, so both tenants keep asking.
-    [BATON, BATON.rival()]
-        .repeat(20)
-        .into_iter()
-        .try_for_each(|of| it.hold(of, 3_600 * SECOND).map(drop))
+    // The clients of the deployment may have taken the baton already.
+    let own = Tenancy { scope: "contended", ..BATON };
+    assert!(it.hold(own, 3_600 * SECOND)?);
+    (0..20).try_for_each(|_| it.hold(own.rival(), SECOND).map(drop))
 }
 
 #[test]
 fn one_liar_too_many_gives_a_lease_to_two_holders() {
-    let mut sound = founded(Kind::HybridCluster, 1);
-    assert_eq!((sound.hold(BATON, 3_600 * SECOND), contend(&mut sound)), (Ok(true), Ok(())));
+    assert!(contend(&mut founded(Kind::HybridCluster, 1)).is_ok());
     let violation = contend(&mut founded(Kind::HybridCluster, 2)).unwrap_err();
     assert!(violation.what.starts_with("two holders"), "{violation}");
 }
