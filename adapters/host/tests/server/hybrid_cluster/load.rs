@@ -1,6 +1,7 @@
 //! What hundreds of groups do at the same time must not overload their node.
 
 use super::rig::{ANN, BOB, Line, Response, Rig, WITHIN, Wires, acquire, group};
+use crate::harness::Computer;
 use crate::harness::files::Both;
 use quorate::time::Span;
 use quorate_host::client::group::SignedRequest;
@@ -53,4 +54,28 @@ fn the_questions_of_hundreds_of_new_groups_share_jobs() {
     );
     let took = rig.world.now().mono.since(began);
     assert!(took < Span::millis(1_500), "{took:?}");
+}
+
+/// The groups without a quorum ask for votes again and again, so the line is longer than an election timeout.
+#[test]
+fn groups_without_a_quorum_keep_no_other_from_its_election() {
+    const GROUPS: u64 = 400;
+    let mut rig = Rig::empty(5, 4);
+    rig.settings = "heartbeat_timeout_ms = 30\n";
+    (1..=5).for_each(|id| rig.start(id, Computer::new(id)));
+    rig.operate(1, |it| it.create(group(1), group(GROUPS)).and_then(|_| it.await_all())).unwrap();
+    rig.world.pass(1_000);
+    [4, 5].into_iter().for_each(|id| drop(rig.world.crash(id)));
+    rig.world.pass(1_000);
+    let (mut with_quorum, mut leaderless, mut following) = (0, 0, 0);
+    for number in 1..=GROUPS {
+        let replicas = (1..=3).filter_map(|id| rig.world[id].server.raft_in(group(number)));
+        if replicas.clone().count() == 3 {
+            with_quorum += 1;
+            leaderless += usize::from(rig.leader(number, 1..=3).is_none());
+        } else {
+            following += replicas.filter(|it| it.leader().is_some()).count();
+        }
+    }
+    assert_eq!((with_quorum, leaderless, following), (GROUPS * 2 / 5, 0, 0));
 }

@@ -161,6 +161,8 @@ pub(crate) struct Rig {
     pub(crate) first: u8,
     pub(crate) founders: u8,
     pub(crate) replicas: u8,
+    /// More lines for `[consensus_group]`.
+    pub(crate) settings: &'static str,
     clients: SortedMap<u8, (Client<Both>, Wires)>,
     seed: u64,
 }
@@ -173,6 +175,7 @@ impl Rig {
             first: 1,
             founders,
             replicas,
+            settings: "",
             clients: SortedMap::new(),
             seed: 0,
         }
@@ -188,11 +191,14 @@ impl Rig {
 
     /// The file of a node lists the founders, and the node itself.
     pub(crate) fn config(&self, id: u8) -> Config {
-        parse(&file(
-            id,
-            (self.first..=self.founders).chain((id > self.founders).then_some(id)),
-            self.replicas,
-        ))
+        parse(
+            &file(
+                id,
+                (self.first..=self.founders).chain((id > self.founders).then_some(id)),
+                self.replicas,
+            )
+            .replace("bft_threshold", &format!("{}bft_threshold", self.settings)),
+        )
     }
 
     pub(crate) fn start(&mut self, id: u8, computer: Computer) {

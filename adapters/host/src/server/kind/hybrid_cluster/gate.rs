@@ -5,7 +5,8 @@
 //!    has begun does not wait, but each node can begin only a limited number at a time.
 //! 2. While more than a few councils have work, their [clock](CouncilClock) runs slow by that factor. So after a
 //!    partition, all of them together sign no more than those few would.
-//! 3. Only a few groups in each turn ask for votes. A turn takes longer on a busy node.
+//! 3. Only a few groups in each turn ask for votes. A turn takes longer on a busy node. Groups that lack too many nodes come last, because they
+//!    ask again and again.
 
 use crate::group::hybrid::CouncilClock;
 use crate::sorted::{SortedMap, SortedSet};
@@ -47,7 +48,8 @@ impl Line {
 
 pub(super) struct Gate {
     pub(super) for_work: Line,
-    pub(super) for_votes: Line,
+    /// The groups that may have a quorum, and the others.
+    pub(super) for_votes: [Line; 2],
     /// Until when each admitted group counts, by the clock of the councils. One without a quorum must not stop the others. If
     /// groups usually took longer than that, more and more of them would have work.
     admitted: SortedMap<GroupId, Instant>,
@@ -125,11 +127,14 @@ impl Gate {
         Some(group)
     }
 
+    /// Whether a group waits to ask for votes.
+    pub(super) fn has_candidates(&self) -> bool {
+        !self.for_votes.iter().all(Line::is_empty)
+    }
+
     /// When the next group leaves a line at the latest.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        if !self.for_votes.is_empty()
-            || (!self.for_work.is_empty() && self.admitted.len() < AT_ONCE)
-        {
+        if self.has_candidates() || (!self.for_work.is_empty() && self.admitted.len() < AT_ONCE) {
             return Some(Instant::ORIGIN);
         }
         self.admitted.values().min().filter(|_| !self.for_work.is_empty()).map(|it| self.when(*it))

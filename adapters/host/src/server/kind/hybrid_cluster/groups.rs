@@ -1,6 +1,6 @@
 //! The replicas of a node: which of them it has, and which of them need a turn.
 
-use super::gate::Gate;
+use super::gate::{Gate, Line};
 use super::member::{Allowance, AnyMember, Recipe};
 use super::outlet::Outlet;
 use super::replica::{Origin, Replica};
@@ -15,6 +15,7 @@ use crate::server::Io;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::asides::Records;
 use crate::storage::hybrid_replica::{self, Place, Store};
+use quorate::Machine as _;
 use quorate::id::{GroupId, Members, Slot};
 use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Now, Span};
@@ -53,6 +54,8 @@ struct Entry {
     /// Its places in the queues.
     timers: [Option<Instant>; 2],
     awaits: Option<u64>,
+    /// The deadline of Raft at which it asks for votes without waiting in line.
+    campaigns_at: Option<Instant>,
 }
 
 pub(super) struct Groups {
@@ -184,7 +187,8 @@ impl Groups {
     }
 
     fn add(&mut self, group: GroupId, replica: Replica) {
-        self.all.insert(group, Entry { replica, timers: [None; 2], awaits: None });
+        self.all
+            .insert(group, Entry { replica, timers: [None; 2], awaits: None, campaigns_at: None });
         self.stirred.insert(group);
     }
 
@@ -313,7 +317,7 @@ impl Groups {
     pub(super) fn pace(&self) -> Span {
         match self.served {
             _ if self.is_loaded() => LOADED_PACE,
-            0..=FEW if self.gate.for_votes.is_empty() => Span::ZERO,
+            0..=FEW if !self.gate.has_candidates() => Span::ZERO,
             _ => PACE,
         }
     }
@@ -365,16 +369,9 @@ impl Groups {
         }
         let mut campaigns = if self.is_loaded() { STARTS } else { 1 };
         while campaigns > 0
-            && let Some(group) = self.gate.for_votes.next()
+            && let Some(group) = self.gate.for_votes.iter_mut().find_map(Line::next)
         {
-            // It may have heard a leader meanwhile.
-            let campaign = self.member(group).is_some_and(|it| it.wants_election(io.now.mono));
-            self.turn_of(
-                group,
-                (io, out),
-                (Allowance { campaign, ..Allowance::default() }, silent),
-            )?;
-            campaigns -= usize::from(campaign);
+            campaigns -= usize::from(self.campaign(group, (io, out), silent)?);
         }
         for _ in 0..STARTS {
             let Some(group) = self.gate.admit() else { break };
@@ -385,6 +382,27 @@ impl Groups {
             )?;
         }
         Ok(())
+    }
+
+    /// Lets a group that has waited in line ask for votes. Returns `false` if it has heard a leader meanwhile.
+    fn campaign(
+        &mut self,
+        group: GroupId,
+        (io, out): (&mut Io, &mut Outlet),
+        silent: Members,
+    ) -> Result<bool, Stopped> {
+        let now = io.now.mono;
+        let raft = self.member(group).filter(|it| it.wants_election(now)).map(AnyMember::raft);
+        let campaign = raft.is_some();
+        // Raft takes such a wait for a suspension, and only restarts its timer. In a long line it would never ask.
+        let is_late = raft.is_some_and(|it| {
+            it.deadline().is_some_and(|at| now.since(at) > it.config().election_timeout)
+        });
+        self.turn_of(group, (io, out), (Allowance { campaign, ..Allowance::default() }, silent))?;
+        if let Some(it) = self.all.get_mut(&group).filter(|_| is_late) {
+            it.campaigns_at = it.replica.member().and_then(|it| it.raft().deadline());
+        }
+        Ok(campaign)
     }
 
     fn raise_next(&mut self, now: Now) {
@@ -404,7 +422,7 @@ impl Groups {
         (io, out): (&mut Io, &mut Outlet),
         (may, silent): (Allowance, Members),
     ) -> Result<(), Stopped> {
-        let how = (
+        let mut how = (
             Allowance {
                 gather: group != DIRECTORY && self.gate.is_loaded(),
                 requests: self.share,
@@ -412,13 +430,15 @@ impl Groups {
             },
             silent,
         );
-        let Some(Entry { replica, timers, awaits }) = self.all.get_mut(&group) else {
+        let Some(Entry { replica, timers, awaits, campaigns_at }) = self.all.get_mut(&group) else {
             self.gate.note(group, false);
             return Ok(());
         };
         if replica.site().is_some_and(|it| it.placement.seats.len() >= RAISES_AT) {
             replica.member_mut().into_iter().for_each(|it| it.raise_rules(io.now, self.rules));
         }
+        how.0.campaign |= campaigns_at.is_some()
+            && *campaigns_at == replica.member().and_then(|it| it.raft().deadline());
         replica.turn(io, out, how)?;
         out.observer.follow(io.now.mono, group, replica.member().map(AnyMember::raft));
         if replica.member().is_some_and(|it| it.needs_rules(self.rules)) {
@@ -429,14 +449,15 @@ impl Groups {
             replica.member().is_some_and(|it| it.wants_election(io.now.mono)),
         );
         if wants_election {
-            self.gate.for_votes.join(group);
+            let is_cut_off = replica.member().is_some_and(AnyMember::is_cut_off);
+            self.gate.for_votes[usize::from(is_cut_off)].join(group);
             deadlines[0] = None;
         }
         for ((queue, timer), at) in self.timers.iter_mut().zip(timers).zip(deadlines) {
             requeue(queue, group, timer, at);
         }
         requeue(&mut self.awaited, group, awaits, replica.awaits(out.journal.durable));
-        self.gate.note(group, replica.member().is_some_and(AnyMember::works));
+        self.gate.note(group, replica.member().is_some_and(|it| it.is_busy() && !it.is_cut_off()));
         if replica.may_start() || replica.member().is_some_and(AnyMember::holds_commands) {
             self.gate.for_work.join(group);
         }

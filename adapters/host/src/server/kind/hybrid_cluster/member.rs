@@ -157,8 +157,8 @@ pub(super) trait AnyMember: Send {
     fn wants_election(&self, now: Instant) -> bool;
     /// Whether the council has work.
     fn is_busy(&self) -> bool;
-    /// The same, and it has a quorum to do it.
-    fn works(&self) -> bool;
+    /// Whether so many nodes are silent that the group has no quorum.
+    fn is_cut_off(&self) -> bool;
     /// Whether critical commands or a wish wait to be admitted.
     fn holds_commands(&self) -> bool;
     /// Takes a newer generation that is proved. It `enters` that one, or only learns of it.
@@ -410,8 +410,8 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
             || !self.served.member.has_all_clients()
     }
 
-    fn works(&self) -> bool {
-        !self.served.member.is_cut_off && self.is_busy()
+    fn is_cut_off(&self) -> bool {
+        self.served.member.is_cut_off
     }
 
     fn holds_commands(&self) -> bool {
