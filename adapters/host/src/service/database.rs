@@ -2,6 +2,7 @@
 
 use super::application::Application;
 use quorate::Position;
+use quorate::hlc::Stamp;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::fmt::{self, Debug};
@@ -129,6 +130,69 @@ pub trait Database: Send + 'static {
     /// # Errors
     /// The database or the reader has failed.
     fn import(transaction: &mut Self::Transaction, from: &mut dyn Read) -> Result<(), Error>;
+
+    /// As [`Application::version`]. Until [`upgrade`](Self::upgrade) is called, the tables and the exports must stay as the earlier
+    /// program reads them.
+    #[must_use]
+    fn version() -> u32 {
+        1
+    }
+
+    /// As [`Application::version_needed_by`].
+    #[must_use]
+    fn version_needed_by(_: &Self::Command) -> u32 {
+        1
+    }
+
+    /// Changes the tables from the version before `to` to that one, where the log raises the version.
+    ///
+    /// # Errors
+    /// The database has failed.
+    fn upgrade(_transaction: &mut Self::Transaction, _to: u32) -> Result<(), Error> {
+        Ok(())
+    }
+
+    /// As [`Application::apply_former`].
+    ///
+    /// # Errors
+    /// As [`apply`](Self::apply).
+    fn apply_former(
+        transaction: &mut Self::Transaction,
+        _version: u32,
+        at: Position,
+        command: &Self::Command,
+    ) -> Result<Self::Response, Error> {
+        Self::apply(transaction, at, command)
+    }
+
+    /// Takes the place of [`import`](Self::import) for the export of an earlier version. It must leave the tables of that version.
+    ///
+    /// # Errors
+    /// As `import`.
+    fn import_former(
+        transaction: &mut Self::Transaction,
+        _version: u32,
+        from: &mut dyn Read,
+    ) -> Result<(), Error> {
+        Self::import(transaction, from)
+    }
+
+    /// As [`Application::due`]. The node asks after each commit.
+    ///
+    /// # Errors
+    /// The database has failed.
+    fn due(&mut self) -> Result<Option<(Stamp, Self::Command)>, Error> {
+        Ok(None)
+    }
+
+    /// As [`Application::digest`]. The node asks in each transaction, so keep the hash in a row. With `None`, members compare only their
+    /// responses.
+    ///
+    /// # Errors
+    /// The database has failed.
+    fn digest(_transaction: &mut Self::Transaction) -> Result<Option<u64>, Error> {
+        Ok(None)
+    }
 }
 
 /// What the node adds to a transaction.
@@ -198,5 +262,13 @@ impl<D: Database> Application for OnDisk<D> {
 
     fn answer(&self, _: &D::Query) -> D::Answer {
         unreachable!("{HAS_NO_STATE}")
+    }
+
+    fn version() -> u32 {
+        D::version()
+    }
+
+    fn version_needed_by(command: &D::Command) -> u32 {
+        D::version_needed_by(command)
     }
 }

@@ -47,6 +47,8 @@ pub struct Hosted<A> {
     /// Whether the group has both Raft and PBFT.
     is_hybrid: bool,
     rules: RulesNumber,
+    /// The version that the group has.
+    version: u32,
     document: Document<(), Vec<u8>>,
     /// The digest of the document when its values were last merged, and the digest of each.
     merged: (u64, Vec<u64>),
@@ -74,6 +76,7 @@ impl<A: Application> Hosted<A> {
             state: A::default(),
             is_hybrid,
             rules,
+            version: 1,
             document,
             merged,
             is_unreadable: Arc::default(),
@@ -83,6 +86,11 @@ impl<A: Application> Hosted<A> {
     /// The state of the application.
     pub const fn state(&self) -> &A {
         &self.state
+    }
+
+    /// The [version](Application::version) that the group has.
+    pub const fn version(&self) -> u32 {
+        self.version
     }
 
     /// Records that the state contains all values of the document.
@@ -118,6 +126,13 @@ impl<A: Application> Hosted<A> {
         self.state = state;
         self.note_merged();
         Response::Own(response)
+    }
+}
+
+/// The state with which a group of one protocol begins.
+impl<A: Application> Default for Hosted<A> {
+    fn default() -> Self {
+        Self::new(false)
     }
 }
 

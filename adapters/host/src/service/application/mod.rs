@@ -4,17 +4,20 @@
 //! The crates `quorate-tokio` and `quorate-std` export this module as `application`.
 
 mod fields;
+mod former;
 mod hosted;
 pub mod laws;
 mod messages;
 mod transcript;
 
 pub use fields::{Counter, Register, Set};
+pub use former::Former;
 pub use hosted::{Hosted, MERGEABLE_BYTES};
 #[doc(hidden)]
 pub use messages::{Command, Response};
 
 use quorate::Position;
+use quorate::hlc::Stamp;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt::Debug;
@@ -149,6 +152,52 @@ pub trait Application: Clone + Default + Serialize + DeserializeOwned + Send + '
     ///
     /// A lying member can give these fields any value. So keep what a [critical](Class::Critical) command decides in other fields.
     fn merge(&mut self, _other: &Self) {}
+
+    /// The version of this program's commands, state and rules, from 1 on. Count it up whenever one of them changes.
+    ///
+    /// Every group begins with version 1. It raises its version through the log once the programs of all members have a higher one.
+    /// Until then a node can return to the earlier program.
+    #[must_use]
+    fn version() -> u32 {
+        1
+    }
+
+    /// The first version that has this command. A group refuses the command until it has that version.
+    #[must_use]
+    fn version_needed_by(_: &Self::Command) -> u32 {
+        1
+    }
+
+    /// The state of an earlier version, unless it has the fields of `Self`.
+    #[must_use]
+    fn former_state(_version: u32) -> Option<Former<Self>> {
+        None
+    }
+
+    /// Takes the place of [`apply`](Self::apply) while the group has an earlier version, and for the entries from that time. It must
+    /// do what the program of that version did.
+    fn apply_former(
+        &mut self,
+        _version: u32,
+        at: Position,
+        command: &Self::Command,
+    ) -> Self::Response {
+        self.apply(at, command)
+    }
+
+    /// A command that the group applies by itself once its time has passed the timestamp. Applying it must change what is due. It
+    /// may arrive twice, or after another command has made it needless, so `apply` must check it.
+    fn due(&self) -> Option<(Stamp, Self::Command)> {
+        None
+    }
+
+    /// A hash of the state, which members compare to notice that they differ. Equal states must have equal hashes in all programs that
+    /// run one version. A node asks once in 4,096 entries and every few seconds, on its event loop.
+    ///
+    /// With `None` a node hashes what serde shows of a small state, and ignores the order in every collection.
+    fn digest(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// The fields of a state that merge.

@@ -1,0 +1,47 @@
+//! The state of an earlier version of an application.
+
+use crate::service::codec::{Serde, readable};
+use quorate::codec::decode_all;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::fmt;
+
+type Read<A> = Box<dyn Fn(&[u8]) -> Option<A>>;
+type Write<A> = Box<dyn Fn(&A) -> Option<Vec<u8>>>;
+
+/// How the state `A` becomes that of an earlier [version](super::Application::version), and back.
+///
+/// ```
+/// # use quorate_host::service::application::Former;
+/// # use serde::{Deserialize, Serialize};
+/// #[derive(Serialize, Deserialize)]
+/// struct FirstShop { stock: i64 }
+/// struct Shop { stock: i64, refunds: i64 }
+///
+/// Former::new(|FirstShop { stock }| Shop { stock, refunds: 0 }, |it| FirstShop { stock: it.stock });
+/// ```
+pub struct Former<A> {
+    pub(super) read: Read<A>,
+    pub(super) write: Write<A>,
+}
+
+impl<A: 'static> Former<A> {
+    /// `F` has the fields that the state had in that version. A node `read`s what that version has stored. It also `write`s that form
+    /// until its group has raised the version, so that members with the earlier program can read it.
+    #[must_use]
+    pub fn new<F: Serialize + DeserializeOwned + 'static>(
+        read: fn(F) -> A,
+        write: fn(&A) -> F,
+    ) -> Self {
+        Self {
+            read: Box::new(move |bytes| decode_all(bytes).ok().map(|Serde(it)| read(it))),
+            write: Box::new(move |state| readable::<F>(&write(state)).ok()),
+        }
+    }
+}
+
+impl<A> fmt::Debug for Former<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Former").finish_non_exhaustive()
+    }
+}
