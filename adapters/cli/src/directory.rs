@@ -6,7 +6,7 @@ use crate::output::Waiting;
 use crate::verdict::Failure;
 use clap::Args;
 use quorate::id::GroupId;
-use quorate_host::group::cluster::directory::{Answer, DIRECTORY, Directory, Query};
+use quorate_host::group::cluster::directory::{DIRECTORY, Directory};
 use quorate_host::tls::Identity;
 use quorate_std::client::Client;
 use std::path::PathBuf;
@@ -61,11 +61,5 @@ pub(crate) fn connect(nodes: &Nodes) -> Result<Client<Directory>, Failure> {
 /// The groups of a cluster, as ranges.
 pub(crate) fn all(client: &mut Client<Directory>) -> Result<Vec<(GroupId, GroupId)>, Failure> {
     let _waiting = Waiting::show("waiting for the list of groups");
-    let mut all: Vec<(GroupId, GroupId)> = Vec::new();
-    loop {
-        match client.query(Query::After(all.last().map_or(DIRECTORY, |it| it.1)))? {
-            Answer::Groups(ranges) if !ranges.is_empty() => all.extend(ranges),
-            _ => return Ok(all),
-        }
-    }
+    Ok(quorate_std::__private::groups(client)?)
 }

@@ -6,7 +6,6 @@ mod certified;
 mod cluster;
 pub(crate) mod one_group;
 mod refound;
-mod saved;
 
 use crate::arguments::{Group, Recovery, Signatures};
 use crate::files::in_folder;
@@ -17,6 +16,7 @@ use quorate::hlc::Stamp;
 use quorate::id::{EntryId, GroupId, NodeId};
 use quorate::lease::Table;
 use quorate::time::{Now, Wall};
+use quorate_host::__private::recovery::{self, founders};
 use quorate_host::clock::Clock;
 use quorate_host::config::{Config, settings};
 use quorate_host::disk::folder::{self, StateLimits};
@@ -35,7 +35,6 @@ use std::io::{self, IsTerminal as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
-use std::thread;
 use std::time::Duration;
 
 /// How long a member has to answer that it still runs.
@@ -101,8 +100,7 @@ fn as_output(file: &Path) -> io::Result<Option<File>> {
 
 fn read_backup(file: &Path) -> Result<Backup, Failure> {
     if file != Path::new(STANDARD) {
-        return Backup::load(file)
-            .map_err(|error| Failure::Usage(format!("{} {error}", file.display())));
+        return Ok(recovery::load(file)?);
     }
     let input = io::stdin().as_fd().try_clone_to_owned();
     let backup = input.and_then(|input| Backup::read_from(&input.into()));
@@ -250,12 +248,6 @@ const RECOVER_BESIDE: &str = "if most members run, start this node too, and noth
 const RESTORE_BESIDE: &str = "if its group works, let this node take part with `quorate replace`, and nothing is lost; otherwise \
      stop that node first";
 
-/// The other founders in the configuration file.
-fn founders(config: &Config) -> impl Iterator<Item = (NodeId, String)> {
-    let others = config.members.iter().filter(|member| member.id != config.node.id);
-    others.map(|member| (NodeId::new(member.id), member.address.clone()))
-}
-
 /// Refuses to begin a new group while another member runs, or after another one has begun a new group. `identity` is that of
 /// the lost group, if it is known.
 fn refuse_beside(
@@ -265,28 +257,7 @@ fn refuse_beside(
     identity: Option<u64>,
     advice: &str,
 ) -> Verdict {
-    let group = GroupId::new(config.group.id);
-    let runs = |address: &str| match asker.description(address, group, ONE) {
-        Some(found) => found.is_founded.then_some(Ok(found.identity)),
-        // A node of an older version does not say who it is.
-        None => match asker.status(address, group, ONE) {
-            Ok(_) => Some(Ok(None)),
-            // A node that does not accept this certificate may belong to a group that works.
-            Err(failure) => asker.accepts(address, ONE).then_some(Err(failure)),
-        },
-    };
-    let running = thread::scope(|scope| {
-        let asked: Vec<_> = others
-            .map(|(node, address)| {
-                let asked = address.clone();
-                (node, address, scope.spawn(move || runs(&asked)))
-            })
-            .collect();
-        let mut answers = asked.into_iter().map(|(node, address, runs)| {
-            runs.join().ok().flatten().map(|identity| (node, address, identity))
-        });
-        answers.find_map(|answer| answer)
-    });
+    let running = recovery::running(asker, GroupId::new(config.group.id), others);
     let Some((node, address, answer)) = running else { return Ok(()) };
     let address = plain(&address);
     let theirs = answer.map_err(|failure| {
@@ -376,6 +347,16 @@ impl From<Error> for Failure {
             | Error::OtherKind { .. }
             | Error::Folder(folder::Error::NotEmpty { .. }) => Self::Usage(error.to_string()),
             _ => Self::Refused(error.to_string()),
+        }
+    }
+}
+
+impl From<recovery::Error> for Failure {
+    fn from(error: recovery::Error) -> Self {
+        match error {
+            recovery::Error::Usage(why) => Self::Usage(why),
+            recovery::Error::Refused(why) => Self::Refused(plain(&why)),
+            recovery::Error::Request(failure) => failure.into(),
         }
     }
 }

@@ -135,6 +135,18 @@ pub mod __private {
     pub use crate::storage::unmerged::on_platform::merge_commands;
     pub use crate::wire::census::{Census, Condition, GroupHealth, Presence};
 
+    /// Backups, restores and recoveries of every kind of node.
+    pub mod recovery {
+        pub use crate::start::recovery::network::{
+            Check, Network, founders, running, running_in_cluster,
+        };
+        pub use crate::start::recovery::saved::{collect, load, read};
+        pub use crate::start::recovery::saving::{
+            Saved, Saver, backup, certified_cluster, certified_file, load_certified, open_certified,
+        };
+        pub use crate::start::recovery::{Error, begin};
+    }
+
     /// Restores one group of a cluster whose nodes may lie.
     pub mod among_liars {
         pub use crate::start::certified::one_group::{Restored, Source, certify, restore};

@@ -45,8 +45,9 @@
 //! | encrypt and sign | [`Identity`], [`Keys`]. With the feature `authority`, the type `Authority` makes certificates in memory |
 //! | choose what a read promises | [`Guarantee`] |
 //! | change the members, and follow the leader | [`Group::add_member`], [`Node::join`], [`Group::changes`] |
+//! | survive the loss of a group | [`Group::backup`], [`restore`], [`recover`] |
 //! | send requests from a program without a node | [`Group::connect`] |
-//! | ask for the status of a node, or take a backup | [`ask`] |
+//! | ask for the status of a node | [`ask`] |
 //! | test the state machine under faults | `Simulation` of the crate `quorate-sim` |
 //!
 //! A node has one thread that waits for all its sockets and for its deadline, and a few that run its jobs. The number of threads depends
@@ -66,6 +67,7 @@ pub mod node;
 mod sockets;
 mod workers;
 
+pub use client::group::recovery::{recover, restore};
 pub use client::group::{Group, changes::Changes};
 #[doc(hidden)]
 pub use client::mismatch::tls_mismatch;
@@ -90,7 +92,7 @@ pub use quorate_host::server::Builder;
 pub use quorate_host::service::application::{self, Application, Class};
 pub use quorate_host::service::database::{self, Database, OnDisk};
 pub use quorate_host::signing::{Keys, PublicKey};
-pub use quorate_host::start::StartError;
+pub use quorate_host::start::{Recovered, Recovery, StartError};
 #[cfg(feature = "authority")]
 pub use quorate_host::tls::Authority;
 pub use quorate_host::tls::{Identity, Role};
@@ -104,3 +106,9 @@ pub use {
     quorate_host::config::Config,
     quorate_host::service::{Service, codec::Serde},
 };
+
+/// For the other crates of this repository. It may change with every version.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::client::group::{handle, recovery::groups};
+}

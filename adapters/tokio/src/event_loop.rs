@@ -1,7 +1,9 @@
 //! The task that steps a server.
 
+use crate::client::blocking::JOBS;
 use crate::connection::Connection;
 use quorate_host::clock::Clock;
+use quorate_host::disk::transient::PAUSE;
 use quorate_host::group::Stopped;
 use quorate_host::server::{ConnectionId, Input, Listener, Order, Output, Server};
 use quorate_host::stream::Stream;
@@ -14,7 +16,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::select;
 use tokio::sync::mpsc::{self, Receiver, Sender, UnboundedReceiver, UnboundedSender};
 use tokio::sync::{oneshot, watch};
-use tokio::task::{JoinSet, spawn_blocking, yield_now};
+use tokio::task::{JoinSet, yield_now};
 use tokio::time::{self, sleep_until};
 
 /// How many batches of inputs wait for the server, of clients and of members. Further connections wait with theirs.
@@ -74,6 +76,7 @@ impl EventLoop {
         if ended.is_none() {
             self.jobs.closed().await;
         }
+        self.jobs = watch::Sender::default(); // A job that hangs must not hold up `drop`.
         ended.unwrap_or(Ok(()))
     }
 
@@ -146,7 +149,7 @@ impl EventLoop {
             Output::Order(id, order) => drop(self.orders.get(&id).map(|it| it.send(order))),
             Output::Run(job) => {
                 let (mailbox, runs) = (self.mailbox(), self.jobs.subscribe());
-                spawn_blocking(move || drop((mailbox.send(job.run()), runs)));
+                JOBS.spawn(move || drop((mailbox.send(job.run()), runs)));
             }
             Output::Connect(dial) => {
                 let address = dial.address();
@@ -165,5 +168,14 @@ impl EventLoop {
             (mpsc::unbounded_channel(), self.from_streams.each_ref().map(|it| it.0.clone()));
         self.orders.insert(stream.id(), sender);
         self.tasks.spawn(Connection { stream, orders, inputs: Vec::new(), server }.serve(tcp));
+    }
+}
+
+/// A runtime that shuts down waits for the jobs, as for its own blocking tasks. Then the data folder is free.
+impl Drop for EventLoop {
+    fn drop(&mut self) {
+        while !self.jobs.is_closed() && !std::thread::panicking() {
+            std::thread::sleep(PAUSE);
+        }
     }
 }

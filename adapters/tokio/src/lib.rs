@@ -50,13 +50,14 @@
 //! | replicate a state that is larger than memory, or slow | [`Database`] |
 //! | choose what a read promises | [`Guarantee`] |
 //! | change the members, and follow the leader | [`Group::add_member`], [`Node::join`], [`Group::changes`] |
+//! | survive the loss of a group | [`Group::backup`], [`restore`], [`recover`] |
 //! | send requests from a program without a node | [`Group::connect`] |
 //! | test the state machine under faults | `Simulation` of the crate `quorate-sim` |
 //!
 //! `cargo run -p quorate-tokio --example shop` runs an inventory on four nodes with TLS, kills some, and adds a fifth.
 //!
-//! A node has one task that steps its server, and one for each connection. Its jobs, such as writing to the disk, run on tokio's threads
-//! for blocking work. Nodes on threads (`quorate-std`) and nodes on tokio can form one group.
+//! A node has one task that steps its server, and one for each connection. Its jobs, such as writing to the disk, run on threads that
+//! the service's blocking tasks cannot occupy. Nodes on threads (`quorate-std`) and nodes on tokio can form one group.
 //!
 //! # Leases
 //!
@@ -79,6 +80,7 @@ pub use client::critical::CriticalHandle;
 pub use client::group::Group;
 pub use client::handle::{Handle, SESSIONS};
 pub use client::lease::{Lease, Watch};
+pub use client::recovery::{recover, restore};
 #[cfg(not(quorate_without_legacy))]
 #[doc(hidden)]
 #[allow(deprecated)]
@@ -101,7 +103,7 @@ pub use quorate_host::server::Builder;
 pub use quorate_host::service::application::{self, Application, Class};
 pub use quorate_host::service::database::{self, Database, OnDisk};
 pub use quorate_host::signing::{Keys, PublicKey};
-pub use quorate_host::start::StartError;
+pub use quorate_host::start::{Recovered, Recovery, StartError};
 #[cfg(feature = "authority")]
 pub use quorate_host::tls::Authority;
 pub use quorate_host::tls::{Identity, Role};

@@ -1,5 +1,6 @@
 //! A running node of any kind.
 
+use crate::client::blocking::JOBS;
 use crate::client::critical::CriticalHandle;
 use crate::client::handle::Handle;
 use crate::event_loop::EventLoop;
@@ -18,7 +19,6 @@ use std::io;
 use std::net::SocketAddr;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::task::spawn_blocking;
 
 /// A running node. Dropping it shuts the node down in the background.
 ///
@@ -58,7 +58,7 @@ impl<S: Service> Node<S> {
     /// [`StartError`].
     pub async fn run(builder: Builder<S>) -> Result<Self, StartError> {
         let clock = Clock::default();
-        let opening = spawn_blocking(move || builder.open(clock.now()));
+        let opening = JOBS.spawn(move || builder.open(clock.now()));
         let (server, wanted) =
             opening.await.map_err(|error| StartError::Threads(error.into()))??;
         let (mut listeners, mut address) = (Vec::new(), None);

@@ -1,6 +1,6 @@
 //! `quorate group restore` and `quorate group recover` in a cluster whose nodes may lie.
 
-use super::certified::{file_of, state};
+use super::certified::state;
 use super::refound::show_held;
 use super::written;
 use crate::cluster::Signed;
@@ -8,6 +8,7 @@ use crate::output::show;
 use crate::verdict::Verdict;
 use quorate::id::{GroupId, NodeId};
 use quorate_host::__private::among_liars::{Source, restore};
+use quorate_host::__private::recovery::certified_file;
 use quorate_host::__private::replica_in;
 use quorate_host::group::hybrid_cluster::directory::DIRECTORY;
 use quorate_host::storage::backup::Backup;
@@ -19,7 +20,8 @@ pub(super) fn run(
     (group, backup): (GroupId, Option<(&Backup, &Path)>),
     stopped: &[NodeId],
 ) -> Verdict {
-    let directory = backup.and_then(|it| Backup::load(&file_of(it.1.parent()?, DIRECTORY)).ok());
+    let directory =
+        backup.and_then(|it| Backup::load(&certified_file(it.1.parent()?, DIRECTORY)).ok());
     let asker = Asker::new(signed.identity.clone());
     // `restore` checks the signatures.
     let mut fetch = |address: &str| {

@@ -1,6 +1,6 @@
 //! `quorate backup` and `quorate restore` where nodes may lie.
 
-use super::cluster::{all_saved, refuse_missing};
+use super::cluster::refuse_missing;
 use super::{read_backup, refuse_for_clusters, written};
 use crate::arguments::{Group, Signatures};
 use crate::council::State;
@@ -11,6 +11,7 @@ use crate::verdict::{Failure, Verdict};
 use quorate::id::GroupId;
 use quorate::lease::Custody;
 use quorate_host::__private::named;
+use quorate_host::__private::recovery::{Error, certified_cluster, load_certified, open_certified};
 use quorate_host::clock::Clock;
 use quorate_host::config::{hybrid, hybrid_cluster};
 use quorate_host::group::hybrid_cluster::directory::DIRECTORY;
@@ -18,8 +19,7 @@ use quorate_host::service::lease;
 use quorate_host::start::certified::{Position, Refusal, Trust};
 use quorate_host::storage::backup::Backup;
 use quorate_std::council::client::Client;
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 const SILENT: &str = "it gave no certified state in time; start its nodes, or raise --timeout";
 
@@ -63,10 +63,6 @@ fn addresses(file: &hybrid::Config) -> Vec<String> {
     file.node.members.iter().map(|it| it.address.clone()).filter(|it| !it.is_empty()).collect()
 }
 
-pub(super) fn file_of(folder: &Path, group: GroupId) -> PathBuf {
-    folder.join(format!("{}.backup", group.number()))
-}
-
 fn fetch(
     (client, options): (&mut Client, &Group),
     (nodes, group): (&[String], GroupId),
@@ -92,7 +88,7 @@ pub(super) fn backup(
     let (identity, timeout) = (options.identity.as_ref(), options.timeout);
     let cluster = in_cluster((file, options.number), identity, key, timeout)?;
     match (File::expect(file)?, cluster) {
-        (File::Cluster(config), Some(client)) => backup_cluster(into, config, (client, options)),
+        (File::Cluster(config), Some(client)) => backup_cluster(into, &config, (client, options)),
         (
             File::Group(config) | File::Cluster(hybrid_cluster::Config { directory: config, .. }),
             _,
@@ -109,48 +105,31 @@ pub(super) fn backup(
 
 fn backup_cluster(
     into: &Path,
-    config: hybrid_cluster::Config,
+    config: &hybrid_cluster::Config,
     (mut client, options): (Client, &Group),
 ) -> Result<Fetched, Failure> {
     if options.number != DIRECTORY.number() {
         let why = "only the directory proves who has signed a group, so such a cluster is saved as a whole; give --group 0 and a folder";
         return Err(Failure::Usage(why.to_owned()));
     }
-    let cannot =
-        |path: &Path, error| Failure::Refused(format!("cannot write {}: {error}", path.display()));
-    let is_used = fs::create_dir_all(into)
-        .and_then(|()| fs::read_dir(into))
-        .map_err(|it| cannot(into, it))?
-        .next()
-        .is_some();
-    if is_used {
-        return Err(Failure::Usage(format!(
-            "{} is not empty, and its backups may need another directory; give a new folder",
-            into.display()
-        )));
-    }
-    let save = |group, backup: &Backup| {
-        backup.save(&file_of(into, group)).map_err(|it| cannot(&file_of(into, group), it))
-    };
-    let trust = |directory: &Backup| Trust::of_cluster(config.clone(), directory);
-    let directory =
-        fetch((&mut client, options), (&addresses(&config.directory), DIRECTORY), |it| {
-            trust(it).map(drop)
-        })?;
-    let trust = trust(&directory)?;
-    save(DIRECTORY, &directory)?;
-    let (mut count, mut missing) = (0, Vec::new());
-    for group in trust.groups() {
-        let check = |it: &Backup| trust.check::<State>(group, it);
-        match fetch((&mut client, options), (&trust.addresses(group), group), check) {
-            Ok(backup) => save(group, &backup).map(|()| count += 1)?,
-            Err(Failure::NoAnswer(_)) => missing.push((group, SILENT.to_owned())),
-            Err(failure) => missing.push((group, failure.to_string())),
-        }
-    }
-    let line =
-        format!("{}: the directory and {count} groups, each with its signatures", into.display());
-    Ok(Fetched::Cluster(line, all_saved(&missing)))
+    // Without the directory nothing is saved, and its failure is that of the command.
+    let mut of_directory = None;
+    let saved = certified_cluster::<State>(into, config, &mut |of, check| {
+        fetch((&mut client, options), of, check).map_err(|failure| {
+            of_directory = (of.1 == DIRECTORY).then(|| failure.clone());
+            Error::Refused(match failure {
+                Failure::NoAnswer(_) => SILENT.to_owned(),
+                other => other.to_string(),
+            })
+        })
+    });
+    let saved = saved.map_err(|error| of_directory.unwrap_or_else(|| error.into()))?;
+    let line = format!(
+        "{}: the directory and {} groups, each with its signatures",
+        into.display(),
+        saved.count
+    );
+    Ok(Fetched::Cluster(line, saved.whole().map_err(Failure::from)))
 }
 
 /// Lets a node found a new group or cluster.
@@ -173,13 +152,8 @@ pub(super) fn restore(
                 (at, format!("group {} up to {}", backup.group, written(backup.last, backup.at)))
             }
             (File::Cluster(new), File::Cluster(former)) => {
-                let load = |group| {
-                    Backup::load(&file_of(from, group))
-                        .map_err(|error| format!("{}: {error}", file_of(from, group).display()))
-                };
-                let trust = Trust::of_cluster(former, &load(DIRECTORY).map_err(Failure::Usage)?)?;
-                let mut missing = trust.groups();
-                missing.retain(|it| matches!(file_of(from, *it).try_exists(), Ok(false)));
+                let load = |group| load_certified(from, group);
+                let (trust, missing) = open_certified(from, former)?;
                 let empty = named(missing.iter().copied());
                 refuse_missing(from, empty.clone(), accept_missing)?;
                 let empty = empty.map(|it| format!("; empty: {it}")).unwrap_or_default();

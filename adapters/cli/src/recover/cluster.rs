@@ -1,23 +1,18 @@
 //! `quorate backup`, `quorate restore` and `quorate recover` for a node with many groups.
 
-use super::{ONE, finish, read_backup, saved, state, written};
+use super::{finish, read_backup, state, written};
 use crate::arguments::{Group, Recovery};
 use crate::output::{Waiting, plain, show, tell};
 use crate::verdict::{Failure, Verdict};
-use quorate::id::{GroupId, NodeId};
+use quorate::id::NodeId;
 use quorate_host::__private::named;
+use quorate_host::__private::recovery::{self, Saver};
 use quorate_host::clock::Clock;
 use quorate_host::config::{self, cluster::Config};
 use quorate_host::disk::folder::StateLimits;
-use quorate_host::group::cluster::directory::DIRECTORY;
 use quorate_host::start::anew::Remains;
-use quorate_host::storage::backup::inventory::Inventory;
-use quorate_host::wire::diagnostics::{FIGURES, IDENTITY, REMOVED};
-use quorate_std::Client;
 use quorate_std::ask::Asker;
-use std::fmt::Display;
 use std::path::Path;
-use std::time::Duration;
 
 /// The file of the node, and both readings of it.
 type Node<'a> = (&'a Path, &'a config::Config, &'a Config);
@@ -33,68 +28,13 @@ pub(super) fn load(file: &Path) -> Result<Option<Config>, Failure> {
 
 /// Saves each group of a running cluster in a folder. A group that does not answer does not keep the others from being saved.
 pub(super) fn backup(into: &Path, cluster: &Group) -> Verdict {
-    let (asker, Group { nodes, timeout, .. }) = (cluster.asker(), cluster);
-    // The nodes that were named may have no replica of a group.
-    let members = asker.members(nodes, DIRECTORY, *timeout)?.into_iter().map(|it| it.address);
-    let mut nodes = nodes.clone();
-    nodes.extend(Vec::from_iter(members.filter(|it| !nodes.contains(it))));
-    nodes.sort_by_cached_key(|it| !asker.accepts(it, ONE));
-    let inventory = inventory(&asker, &nodes, *timeout)?;
-    saved::begin(into, inventory.clone(), Inventory::after)?;
-    let (mut count, mut missing, waiting) = (0, Vec::new(), Waiting::show("fetching the states"));
-    for group in inventory.groups() {
-        match asker.backup(&nodes, group, *timeout) {
-            Ok(backup) => saved::save(into, &backup).map(|()| count += 1)?,
-            Err(failure) => missing.push((group, failure)),
-        }
-    }
+    let saver = Saver { network: &cluster.asker(), within: cluster.timeout, has_databases: false };
+    let waiting = Waiting::show("fetching the states");
+    let saved = saver.cluster(&cluster.nodes, into)?;
     drop(waiting);
-    show(&format!("backups written to {}: {count}", into.display()))?;
-    all_saved(&missing)
-}
-
-/// Fails with the names of the groups that a backup lacks, each of which comes with its reason.
-pub(super) fn all_saved(missing: &[(GroupId, impl Display)]) -> Verdict {
-    match missing.first().zip(named(missing.iter().map(|it| it.0))) {
-        Some(((first, why), all)) => {
-            Err(Failure::Refused(format!("{all} could not be saved; group {first}: {why}")))
-        }
-        None => Ok(()),
-    }
-}
-
-/// Which groups the cluster has now.
-fn inventory(asker: &Asker, nodes: &[String], timeout: Duration) -> Result<Inventory, Failure> {
-    let mut directory =
-        Client::new(nodes, DIRECTORY, timeout)?.with_identity(asker.identity().cloned());
-    let groups =
-        crate::directory::all(&mut directory)?.into_iter().map(|it| (it.0.number(), it.1.number()));
-    let ask = |node: &String| {
-        let answer = |number| asker.answer(node, DIRECTORY, ONE, number).ok()?;
-        let factor = answer(FIGURES)?
-            .lines()
-            .find_map(|it| it.strip_prefix("replication_factor ")?.parse().ok())?;
-        Some((Inventory::identity_in(answer(IDENTITY)?)?, factor))
-    };
-    let unknown = || {
-        Failure::Refused(
-            "no node has named its cluster; upgrade the nodes, or save each group by itself"
-                .to_owned(),
-        )
-    };
-    let (identity, factor) = nodes.iter().find_map(ask).ok_or_else(unknown)?;
-    // All are asked, because only the leader is sure to have applied every removal.
-    let removed = Vec::from_iter(
-        nodes.iter().filter_map(|it| asker.answer(it, DIRECTORY, ONE, REMOVED).ok()?),
-    );
-    if removed.is_empty() {
-        tell(
-            "no node has said which groups were removed, so a restored cluster may use their numbers again; upgrade the nodes",
-        );
-    }
-    Ok(removed
-        .iter()
-        .fold(Inventory::new(identity, factor, groups), |it, answer| it.with_removed_in(answer)))
+    saved.warning.into_iter().for_each(tell);
+    show(&format!("backups written to {}: {}", into.display(), saved.count))?;
+    Ok(saved.whole()?)
 }
 
 /// Begins a new cluster from one backup, or from a folder of them.
@@ -102,7 +42,10 @@ pub(super) fn restore(from: &Path, node: Node<'_>, asker: &Asker, accept_missing
     refuse_beside(node.2, &[], asker)?;
     finish(node.1, "move the content of its data folder away first")?;
     let remains = if from.is_dir() {
-        saved::read(from)?
+        let mut notes = Vec::new();
+        let remains = recovery::read(from, &mut notes)?;
+        notes.iter().try_for_each(|it| show(it))?;
+        remains
     } else {
         let mut remains = Remains::default();
         remains.add(read_backup(from)?);
@@ -150,7 +93,7 @@ pub(super) fn recover(
     }
     match into {
         Some(into) => {
-            let count = saved::collect(into, &remains)?;
+            let count = recovery::collect(into, &remains)?;
             show(&format!(
                 "backups written to {}: {count}; the data folder is unchanged",
                 into.display()
@@ -171,11 +114,7 @@ fn describe(remains: &Remains) -> Verdict {
 
 /// Refuses to begin a new cluster while another node runs.
 fn refuse_beside(config: &Config, known: &[(NodeId, String)], asker: &Asker) -> Verdict {
-    let listed = config.nodes.iter().map(|it| (it.node, &it.address));
-    let mut others = listed
-        .chain(known.iter().map(|it| (it.0, &it.1)))
-        .filter(|it| it.0.number() != config.node.id);
-    others.find(|it| asker.accepts(it.1, ONE)).map_or(Ok(()), |(node, address)| {
+    recovery::running_in_cluster(asker, config, known).map_or(Ok(()), |(node, address)| {
         Err(Failure::Refused(format!(
             "node {node} at {} still runs; if its cluster works, use `quorate group replace`, and nothing is lost; otherwise stop all \
              nodes first",

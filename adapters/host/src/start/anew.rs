@@ -25,7 +25,7 @@ use quorate::id::{GroupId, Incarnation, Index, NodeId};
 use quorate::time::{Now, Wall};
 use std::collections::BTreeMap;
 use std::io::Read;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The states with which a new cluster begins: one for each group.
 ///
@@ -58,11 +58,21 @@ impl Remains {
         state: impl Fn() -> S + Send + 'static,
         now: Now,
     ) -> Result<Self, Error> {
-        let (data, me) = (&config.node.data, NodeId::new(config.node.id));
+        let data = &config.node.data;
         if folder::check_empty(data).is_ok() {
             return Err(Error::Empty { folder: data.clone() });
         }
         database::refuse_database(&Os, data)?;
+        Self::read(config, state, now).map(|it| it.0)
+    }
+
+    /// The same. If the states are databases, it returns their folders in place of backups.
+    pub(super) fn read<S: Service>(
+        config: &Config,
+        state: impl Fn() -> S + Send + 'static,
+        now: Now,
+    ) -> Result<(Self, Vec<(GroupId, PathBuf)>), Error> {
+        let (data, me) = (&config.node.data, NodeId::new(config.node.id));
         let lock = folder::lock(data, &data.display().to_string())?;
         let folder = Folder::open_at(
             data.clone(),
@@ -82,8 +92,13 @@ impl Remains {
         if driver.is_anew() {
             it.others = anew::former_nodes(&opened.asides);
         }
+        let mut databases = Vec::from_iter(driver.replicas().map(|(group, since)| {
+            (group, data.join(database::FOLDER).join(database::subfolder(group, since)))
+        }));
         let mut directory = None;
-        for group in Vec::from_iter(driver.node().groups()) {
+        for group in
+            Vec::from_iter(driver.node().groups().filter(|it| !S::IS_DETACHED || *it == DIRECTORY))
+        {
             // A replica that is still being built has nothing of its group.
             let Some(replica) =
                 driver.salvage(group).filter(|it| it.applied().entry.index > Index::ZERO)
@@ -116,7 +131,9 @@ impl Remains {
         it.unmerged.retain(|key, records| {
             key.0 != wire::NODES && records.first().is_some_and(|it| merged_at(it).is_none())
         });
-        Ok(Self { former: Some((former, lock)), ..it })
+        databases
+            .retain(|(group, folder)| !it.inventory.was_removed(group.number()) && folder.exists());
+        Ok((Self { former: Some((former, lock)), ..it }, databases))
     }
 
     /// Remains of the cluster with this inventory, without any backup yet.
@@ -176,6 +193,35 @@ impl Remains {
         now: Now,
     ) -> Result<Begun, Error> {
         self.begin_with(config, state, now, |_| Ok(()))
+    }
+
+    /// Adds a group of this node whose state is in the backup of a database.
+    pub(super) fn add_export<D: Database>(
+        &mut self,
+        of: (GroupId, u64),
+        export: &Export<impl Read>,
+    ) -> Result<(), Error> {
+        self.add(anew::manifest(Hosted::<OnDisk<D>>::new(false), of, export.position())?);
+        Ok(())
+    }
+
+    /// Begins a cluster with the backups that were [added](Self::add_export).
+    pub(super) fn begin_databases<D: Database, R: Read>(
+        self,
+        config: &Config,
+        mut exports: impl Iterator<Item = Result<(GroupId, Export<R>), Error>>,
+        open: impl Fn(GroupId, &Path) -> Result<D, Failed>,
+        now: Now,
+    ) -> Result<Begun, Error> {
+        self.begin_with(config, Hosted::<OnDisk<D>>::default, now, |data| {
+            Os.open(&data.join(database::FOLDER))?;
+            exports.try_for_each(|it| {
+                let (group, export) = it?;
+                let folder =
+                    data.join(database::FOLDER).join(database::subfolder(group, FIRST_EPOCH));
+                export.import((data, &folder), |it| open(group, it), LIMITS.sessions, now)
+            })
+        })
     }
 
     /// `complete` adds files to the new data folder.
@@ -245,17 +291,11 @@ pub fn restore_databases<D: Database>(
     open: impl Fn(&Path) -> Result<D, Failed>,
     now: Now,
 ) -> Result<Begun, Error> {
-    let (state, mut remains, mut exports) =
-        (|| Hosted::<OnDisk<D>>::new(false), Remains::default(), Vec::new());
+    let (mut remains, mut exports) = (Remains::default(), Vec::new());
     for (group, backup) in backups {
         let export = Export::of::<D>(backup)?;
-        remains.add(anew::manifest(state(), (group, config.node.id), export.position())?);
-        exports.push((group, export));
+        remains.add_export::<D>((group, config.node.id), &export)?;
+        exports.push(Ok((group, export)));
     }
-    remains.begin_with(config, state, now, |data| {
-        exports.into_iter().try_for_each(|(group, export)| {
-            let folder = data.join(database::FOLDER).join(database::subfolder(group, FIRST_EPOCH));
-            export.import((data, &folder), &open, LIMITS.sessions, now)
-        })
-    })
+    remains.begin_databases(config, exports.into_iter(), |_, it| open(it), now)
 }

@@ -9,7 +9,9 @@ pub mod hybrid;
 pub(crate) mod hybrid_cluster;
 pub mod lasting;
 pub(crate) mod raft;
+pub(crate) mod recovery;
 mod restored;
 pub mod unmerged;
 
 pub use error::StartError;
+pub use recovery::{Recovered, Recovery};

@@ -1,5 +1,6 @@
 //! Administrative requests to a group: the status of a node, the list of members, joining and leaving.
 
+use crate::client::blocking::JOBS;
 use crate::client::stream::{Connection, connect, greet};
 use quorate::id::GroupId;
 use quorate_host::client::admin::{AdminRequest, Next};
@@ -14,7 +15,6 @@ use quorate_host::wire::introduction::{Answer, Description, FirstFrame};
 use quorate_host::wire::protocol::{Ask, ReplyBody, Status};
 use quorate_host::wire::{diagnostics, frame};
 use std::time::Duration;
-use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
 /// Asks the nodes of a group about themselves.
@@ -166,5 +166,5 @@ async fn on_disk<T: Send + 'static>(
     function: impl FnOnce() -> Result<T, NotJoined> + Send + 'static,
 ) -> Result<T, NotJoined> {
     // If the runtime shuts down, the outcome is unknown.
-    spawn_blocking(function).await.unwrap_or_else(|_| Err(Failure::Unknown { within }.into()))
+    JOBS.spawn(function).await.unwrap_or_else(|_| Err(Failure::Unknown { within }.into()))
 }

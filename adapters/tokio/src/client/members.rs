@@ -1,6 +1,7 @@
 //! Changes the members and the leader of an application's group.
 
 use crate::client::ask::Asker;
+use crate::client::blocking::JOBS;
 use crate::client::council::sender::Sender;
 use crate::client::follower::Follower;
 use crate::client::group::Group;
@@ -17,7 +18,7 @@ use quorate_host::service::application::{Application, Hosted};
 use quorate_host::start::StartError;
 use quorate_host::wire::protocol::Member;
 use tokio::select;
-use tokio::task::{JoinError, spawn_blocking};
+use tokio::task::JoinError;
 use tokio::time::{Instant, sleep};
 
 impl<A: Application> Group<A> {
@@ -131,11 +132,11 @@ impl<A: Application> Node<Hosted<A>> {
         build: impl FnOnce(ServerConfig) -> Builder<Hosted<A>> + Send + 'static,
     ) -> Result<Self, StartError> {
         let (member, ended) = (member.to_owned(), |it: JoinError| StartError::Threads(it.into()));
-        let preparing = spawn_blocking(move || Builder::join_with(config, &member, build));
+        let preparing = JOBS.spawn(move || Builder::join_with(config, &member, build));
         let (builder, applicant) = preparing.await.map_err(ended)??;
         if let Some(it) = applicant {
             let outcome = Asker::new(it.identity.clone()).run(it.request(), it.group).await;
-            spawn_blocking(|| it.settle(outcome)).await.map_err(ended)??;
+            JOBS.spawn(|| it.settle(outcome)).await.map_err(ended)??;
         }
         Self::run(builder).await
     }

@@ -1,6 +1,7 @@
 //! The clients of a group.
 
 pub(crate) mod ask;
+pub(crate) mod blocking;
 pub(crate) mod changes;
 mod cluster;
 pub mod council;
@@ -10,6 +11,7 @@ pub(crate) mod group;
 pub(crate) mod handle;
 pub(crate) mod lease;
 mod members;
+pub(crate) mod recovery;
 mod secure;
 mod session;
 mod shared;

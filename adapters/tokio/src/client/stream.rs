@@ -114,7 +114,9 @@ pub(crate) async fn connect(
 /// Tries again until then while this process has, for example, too many open files.
 async fn connect_tcp(address: &str, until: Instant) -> io::Result<TcpStream> {
     loop {
-        let connected = timeout_at(until, TcpStream::connect(address)).await;
+        let connecting =
+            async { TcpStream::connect(&*super::blocking::resolve(address).await?).await };
+        let connected = timeout_at(until, connecting).await;
         let has_time = until.saturating_duration_since(Instant::now()) > PAUSE;
         match connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
             Err(error) if is_passing(&error) && has_time => sleep(PAUSE).await,

@@ -131,3 +131,22 @@ impl<T: DeserializeOwned + 'static> SignedRequest<Certified<T>> {
         })
     }
 }
+
+impl SignedRequest<u32> {
+    /// Lets a group with Raft and PBFT certify all that it has acknowledged. Returns the earliest epoch whose state has that.
+    ///
+    /// # Errors
+    /// Those of `send`.
+    pub fn certify(send: impl Fn(Self) -> Result<u32, Failure>) -> Result<u32, Failure> {
+        let next =
+            send(Self::new(
+                Kind::Read,
+                Asked::<(), ()>::Read(()).to_bytes(),
+                |it| match Answered::<(), Epoch>::from_bytes(&it.answer) {
+                    Some(Answered::Read(present)) => Ok(present.number.saturating_add(1)),
+                    _ => Err(Failure::nonsense()),
+                },
+            )?)?;
+        send(Self::new(Kind::StaleRead, Certified::request_for_backup(next), move |_| Ok(next))?)
+    }
+}

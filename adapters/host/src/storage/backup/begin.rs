@@ -180,6 +180,14 @@ impl<S: Service + Mergeable> Survivor<S> {
             return Err(is_empty());
         }
         refuse_database(&Os, data)?;
+        let mut it = Self::read(config, state, now)?;
+        it.replica.apply_whole_log();
+        if it.replica.applied().entry.index == Index::ZERO { Err(is_empty()) } else { Ok(it) }
+    }
+
+    /// Opens the data folder, and applies nothing.
+    pub(crate) fn read(config: &Config, state: S, now: Now) -> Result<Self, Error> {
+        let data = &config.node.data;
         let lock =
             || folder::lock_with(data, &data.display().to_string(), File::options().read(true));
         let lock = data.join(LOCK).exists().then(lock).transpose()?;
@@ -196,11 +204,7 @@ impl<S: Service + Mergeable> Survivor<S> {
             limits: limits.and(Limits::default()),
             seed: 0,
         };
-        let (mut replica, store) = store::open_on(config, disks, state, now, None)?;
-        replica.apply_whole_log();
-        if replica.applied().entry.index == Index::ZERO {
-            return Err(is_empty());
-        }
+        let (replica, store) = store::open_on(config, disks, state, now, None)?;
         let aside = crate::storage::divergence::read(data).map_err(OpenError::Aside)?;
         Ok(Self {
             config: config.clone(),

@@ -14,6 +14,7 @@ use quorate::Position;
 use quorate::id::Index;
 use quorate::limits::Limits;
 use quorate::time::{Now, Wall};
+use std::fs::File;
 use std::io::{Read, Write};
 use std::path::Path;
 
@@ -29,15 +30,7 @@ pub fn restore_database<D: Database>(
     now: Now,
 ) -> Result<Begun, Error> {
     folder::check_empty(&config.node.data)?;
-    let export = Export::of::<D>(backup)?;
-    let mut replica = empty_replica(config, Hosted::<OnDisk<D>>::new(false))?;
-    replica.assume_applied(export.position());
-    let first = FirstFolder::of(&Os, config, StateLimits::default(), replica, |_| Ok(()), now)?;
-    let former = replace(&config.node.data, |path| {
-        first.write(&Os, path, 0)?;
-        export.import((path, &path.join(FOLDER)), open, Limits::default().sessions, now)
-    })?;
-    Ok(Begun { identity: first.identity, former, unmerged: None })
+    Export::of::<D>(backup)?.begin_group(config, open, 0, now)
 }
 
 /// Writes the backup of a database whose node does not run, for a group that has lost its majority for good. The backup has what that
@@ -46,18 +39,32 @@ pub fn restore_database<D: Database>(
 /// # Errors
 /// [`Error::Database`], if the database or `to` has failed.
 pub fn export_database<D: Database>(database: D, to: impl Write) -> Result<(), Error> {
+    let unused = "it has no entry of any group; open the folder that a node has used";
+    export_if_used(database, to)?.then_some(()).ok_or_else(|| Error::Database(unused.into()))
+}
+
+/// The same. Returns whether the database has an entry.
+pub(crate) fn export_if_used<D: Database>(database: D, to: impl Write) -> Result<bool, Error> {
     let write = || {
         let mut worker = Worker::read(database, Limits::default().sessions)?;
         if worker.progress().0 == Index::ZERO {
-            return Err("it has no entry of any group; open the folder that a node has used".into());
+            return Ok(false);
         }
-        export::<D>(&worker.head()?, &worker.view()?, to)
+        export::<D>(&worker.head()?, &worker.view()?, to).map(|()| true)
     };
     write().map_err(Error::Database)
 }
 
 /// A backup whose head is read.
 pub(crate) struct Export<R>(Head, Reader<R>);
+
+impl Export<File> {
+    pub(crate) fn in_file<D: Database>(path: &Path) -> Result<Self, Error> {
+        Self::of::<D>(
+            File::open(path).map_err(|it| Error::Export(format!("{}: {it}", path.display())))?,
+        )
+    }
+}
 
 impl<R: Read> Export<R> {
     pub(crate) fn of<D: Database>(backup: R) -> Result<Self, Error> {
@@ -70,6 +77,24 @@ impl<R: Read> Export<R> {
 
     pub(crate) const fn position(&self) -> Position {
         Position { entry: self.0.last, stamp: self.0.stamp }
+    }
+
+    /// Replaces the data folder by that of a new group's first member. `former` is the last incarnation of the node.
+    pub(crate) fn begin_group<D: Database>(
+        self,
+        config: &Config,
+        open: impl FnOnce(&Path) -> Result<D, database::Error>,
+        former: u64,
+        now: Now,
+    ) -> Result<Begun, Error> {
+        let mut replica = empty_replica(config, Hosted::<OnDisk<D>>::new(false))?;
+        replica.assume_applied(self.position());
+        let first = FirstFolder::of(&Os, config, StateLimits::default(), replica, |_| Ok(()), now)?;
+        let former = replace(&config.node.data, |path| {
+            first.write(&Os, path, former)?;
+            self.import((path, &path.join(FOLDER)), open, Limits::default().sessions, now)
+        })?;
+        Ok(Begun { identity: first.identity, former, unmerged: None })
     }
 
     /// Fills the database in a `folder` of a new data folder, for a group whose positions begin now.

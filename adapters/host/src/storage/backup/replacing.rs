@@ -42,12 +42,18 @@ pub(crate) fn replace(
 }
 
 /// Finishes a replacement that was interrupted. Returns whether there was one.
-pub(super) fn finish(data: &Path) -> Result<bool, Error> {
+pub(crate) fn finish(data: &Path) -> Result<bool, Error> {
     if !data.join(NEXT).exists() && !data.join(ARRIVING).exists() {
         return Ok(false);
     }
     let _lock = folder::lock(data, &data.display().to_string())?;
     finish_locked(data).map(|_| true)
+}
+
+/// A subfolder with the content from before a replacement.
+pub(crate) fn former_in(data: &Path) -> Option<PathBuf> {
+    let mut all = fs::read_dir(data).ok()?.flatten();
+    all.find(|it| it.file_name().to_string_lossy().starts_with(BEFORE)).map(|it| it.path())
 }
 
 fn finish_locked(data: &Path) -> Result<Option<PathBuf>, Error> {

@@ -5,6 +5,7 @@ mod cluster;
 mod hybrid;
 mod members;
 mod pool;
+pub(crate) mod recovery;
 mod signer;
 
 use super::Client;
@@ -61,6 +62,25 @@ enum Signed {
     Council(Arc<Pool<Signer>>),
     Hybrid(Arc<Batcher>),
     Cluster(Arc<Courier>),
+}
+
+impl Signed {
+    fn start<A: Application>(router: &Router) -> Result<Self, Failure> {
+        let contact = router.contact();
+        Ok(match router.cluster_client()? {
+            Some(it) => Self::Cluster(Courier::start::<A>(it, contact.identity.clone())?.into()),
+            None if contact.hybrid.is_some() => {
+                Self::Hybrid(Batcher::start::<A>(router.clone())?.into())
+            }
+            None => Self::Council(Pool::new(1, router.callers().min(SESSIONS))),
+        })
+    }
+}
+
+/// A handle with the group, the keys and the timeout of one on another runtime.
+pub fn handle<A: Application>(router: Router) -> Result<Group<A>, Failure> {
+    let signed = (router.callers() > 0).then(|| Signed::start::<A>(&router)).transpose()?;
+    Ok(Group { signed, ..Group::new(router) })
 }
 
 /// The lanes of the sessions. So a request that needs no quorum never waits behind those that wait for one.
@@ -153,16 +173,7 @@ impl<A: Application> Group<A> {
     pub fn signed_by(&self, keys: Keys) -> Result<Self, Failure> {
         let ((router, is_client), mut next) = (self.router.signed_by(keys)?, self.clone());
         if is_client {
-            let contact = router.contact();
-            next.signed = Some(match router.cluster_client()? {
-                Some(it) => {
-                    Signed::Cluster(Courier::start::<A>(it, contact.identity.clone())?.into())
-                }
-                None if contact.hybrid.is_some() => {
-                    Signed::Hybrid(Batcher::start::<A>(router.clone())?.into())
-                }
-                None => Signed::Council(Pool::new(1, router.callers().min(SESSIONS))),
-            });
+            next.signed = Some(Signed::start::<A>(&router)?);
         }
         Ok(Self { router, ..next })
     }
@@ -236,9 +247,14 @@ impl<A: Application> Group<A> {
     }
 
     fn sign<T>(&self, request: SignedRequest<T>) -> Result<T, Failure> {
+        self.sign_for(self.router.contact().group, request)
+    }
+
+    /// Only a cluster has another group than the handle's own.
+    fn sign_for<T>(&self, group: GroupId, request: SignedRequest<T>) -> Result<T, Failure> {
         let (SignedRequest { kind, asked, read }, within) = (request, self.router.signed_timeout());
         read(match self.signed.as_ref().ok_or_else(|| self.router.unsigned())? {
-            Signed::Cluster(it) => it.ask(self.router.contact().group, kind, asked, within),
+            Signed::Cluster(it) => it.ask(group, kind, asked, within),
             Signed::Hybrid(it) => it.ask(&self.router, kind, asked),
             Signed::Council(signers) => {
                 let ended = signers.lend(0, within, |nth, place, left| {

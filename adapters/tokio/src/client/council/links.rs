@@ -1,5 +1,6 @@
 //! The connections that a client opens: one to each member, with a task that sends on it.
 
+use crate::client::blocking::resolve;
 use crate::client::secure::Stream;
 use crate::client::stream::{read, write_hello, write_steadily};
 use crate::task::boxed;
@@ -15,7 +16,7 @@ use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{io, iter};
-use tokio::net::{TcpStream, lookup_host};
+use tokio::net::TcpStream;
 use tokio::select;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -139,7 +140,7 @@ impl<T: DeserializeOwned, U> Link<T, U> {
     /// Opens a connection, and proves who connects.
     async fn connect(&mut self) -> Result<Stream, frame::Error> {
         let mut last = io::Error::from(io::ErrorKind::AddrNotAvailable).into();
-        let found = async { Ok(lookup_host(&self.address).await?.collect::<Vec<_>>()) };
+        let found = async { Ok(resolve(&self.address).await?) };
         for address in within(PATIENCE, found).await? {
             let open = || within(PATIENCE, async move { Ok(TcpStream::connect(address).await?) });
             match open().await {
