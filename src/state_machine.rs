@@ -209,6 +209,26 @@ pub trait StateMachine {
         RulesNumber::FIRST
     }
 
+    /// The version of the application that the group has. It rises like the rules number, by a command that also raises that.
+    #[doc(hidden)]
+    fn group_version(&self) -> u32 {
+        1
+    }
+
+    /// The lowest version whose programs can read this command.
+    #[doc(hidden)]
+    #[must_use]
+    fn command_version(_: &Self::Command) -> u32 {
+        1
+    }
+
+    /// Whether the last command has left the state unusable. Its entry then counts as not applied, and the member stops.
+    #[doc(hidden)]
+    #[inline]
+    fn has_failed(&self) -> bool {
+        false
+    }
+
     /// Writes the state. Equal states must write equal bytes.
     ///
     /// # Errors

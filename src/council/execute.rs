@@ -101,6 +101,9 @@ impl<S: StateMachine> Council<S> {
                     }
                     Work::Read => None,
                 };
+                if self.machine.has_failed() {
+                    return false;
+                }
                 self.answers.remember(client, Answer { sequence, at: self.at, response });
                 out.push(Output::Reply { client });
             }

@@ -75,6 +75,8 @@ pub struct Charter<C, H> {
     /// What the members have reported for this epoch. Only a member's first report counts.
     reports: Map<Slot, Report, { MOST.members }>,
     rules: RulesNumber,
+    /// The version of the application.
+    version: u32,
     /// The command that raises the rules number of the replicas, while the queue has no room for it.
     raise: Option<C>,
     clients: Clients,
@@ -116,6 +118,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             wishes: Members::NONE,
             reports: Map::new(),
             rules,
+            version: 1,
             raise: None,
             clients: Clients::default(),
             own_sequence: 0,
@@ -328,11 +331,12 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
                 lister.map_or(Answer::NotAllowed, |member| self.take_offer(member, at, offer))
             }
             (Decree::RaiseRules { to, command }, None) if client == RAISER => {
-                if *to > self.rules {
-                    (self.rules, self.raise) = (*to, command.clone());
-                    self.queue_raise(at);
-                }
-                Answer::Noted
+                self.raise(at, (*to, 1), command.as_ref())
+            }
+            (Decree::RaiseVersion { to, version, command }, None)
+                if client == RAISER && *to >= RulesNumber::SEVENTH =>
+            {
+                self.raise(at, (*to, *version), command.as_ref())
             }
             _ => Answer::NotAllowed,
         };
@@ -399,7 +403,14 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
     }
 
     fn rules_raised_by(decree: &Decree<C>) -> Option<RulesNumber> {
-        if let Decree::RaiseRules { to, .. } = decree { Some(*to) } else { None }
+        match decree {
+            Decree::RaiseRules { to, .. } | Decree::RaiseVersion { to, .. } => Some(*to),
+            _ => None,
+        }
+    }
+
+    fn group_version(&self) -> u32 {
+        self.version
     }
 
     /// The charter does not know which rules a critical command needs. Ask the state machine of the replicas too.
@@ -443,9 +454,12 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             (self.pause, self.appointment).encode(sink)?;
             self.reported().iter().try_for_each(|it| self.notes.get(&it).copied().encode(sink))?;
         }
-        if self.last_number > 0 || !self.followers.is_empty() {
+        if self.last_number > 0 || !self.followers.is_empty() || self.version > 1 {
             self.last_number.encode(sink)?;
             encode_list(&self.followers, sink)?;
+        }
+        if self.version > 1 {
+            self.version.encode(sink)?;
         }
         self.rules.encode_at_end(sink)
     }
@@ -486,18 +500,21 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         let has_numbers = bytes.len() > 1;
         let (last_number, followers) =
             if has_numbers { (u64::decode(bytes)?, decode_list(bytes)?) } else { (0, List::new()) };
+        let has_version = bytes.len() > 1;
+        let version = if has_version { u32::decode(bytes)? } else { 1 };
         let rules = RulesNumber::decode_at_end(bytes)?;
         if is_numbered != (rules > RulesNumber::FIRST)
             || has_clients != (rules >= RulesNumber::THIRD)
             || has_seats != (rules >= RulesNumber::FOURTH)
             || has_pause != (rules >= RulesNumber::SEVENTH)
-            || has_numbers != (last_number > 0 || !followers.is_empty())
+            || has_numbers != (last_number > 0 || !followers.is_empty() || has_version)
+            || has_version != (version > 1)
             || due > queue.len()
         {
             return Err(Malformed);
         }
         ((self.own_sequence, self.idle, self.returned_in), self.clients) = listed;
-        (self.rules, self.raise, self.cause) = (rules, raise, cause);
+        (self.rules, self.version, self.raise, self.cause) = (rules, version, raise, cause);
         (self.members, self.generation, self.change) = (members, generation, change);
         (self.former, self.seats) = (former, seats);
         (self.notes, self.pause, self.appointment) = (notes, pause, appointment);

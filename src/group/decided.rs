@@ -28,6 +28,7 @@ pub(super) struct Decided<C> {
     /// The newest certified state, and the one before it.
     checkpoints: [Checkpoint; 2],
     rules: RulesNumber,
+    version: u32,
     pause: Pause,
     appointment: Option<Appointment>,
     /// How many critical commands wait.
@@ -64,6 +65,7 @@ impl<C: Command> Decided<C> {
             opening: Opening::first(),
             checkpoints: [Checkpoint::FIRST; 2],
             rules: RulesNumber::FIRST,
+            version: 1,
             pause: Pause::NONE,
             appointment: None,
             queued: 0,
@@ -92,6 +94,7 @@ impl<C: Command> Decided<C> {
         self.appointment = charter.appointment();
         self.queued = u32::try_from(charter.queue().len()).unwrap_or(0);
         self.rules = charter.rules_number().unwrap_or_default();
+        self.version = charter.group_version();
         (self.is_closing, self.is_crowded) = (charter.is_closing(), charter.is_crowded());
         self.is_deserted = charter.reported().len() > quorum::liars(self.members.len());
         self.has_wished = charter.wishes().contains(me);
@@ -120,6 +123,11 @@ impl<C: Command> Decided<C> {
 
     pub(super) const fn rules(&self) -> RulesNumber {
         self.rules
+    }
+
+    /// The rules and the version that all members know. A restored state can have a higher version than its new charter.
+    pub(super) fn known(&self, of_state: u32) -> (RulesNumber, u32) {
+        (self.rules, self.version.max(of_state))
     }
 
     pub(super) const fn pause(&self) -> Pause {

@@ -416,7 +416,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             && !entries.is_empty()
             && segment.last() <= goal.entry.index
             && (segment.after.term..=goal.entry.term).contains(&segment.term)
-            && !entries.iter().any(|it| is_too_new::<S>(it, self.decided.rules()))
+            && !entries.iter().any(|it| is_too_new::<S>(it, self.decided.known(self.replica.state().group_version())))
             // A timestamp far ahead would stop this member's clock. A liar can make timestamps fall along the log.
             && entries.iter().all(|it| it.stamp <= goal.stamp || self.replica.accepts_stamp(now, it.stamp));
         if !is_wanted {

@@ -10,17 +10,24 @@ use crate::replica::{Body, Entry, Header, Request, client_behind};
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 
+/// The rules number and the version of the application that all members know.
+type Known = (RulesNumber, u32);
+
 /// Whether no leader may append this request while the charter has these rules.
 pub(super) fn is_reserved_request<S: StateMachine>(
     request: &Request<S::Command>,
-    rules: RulesNumber,
+    rules: Known,
 ) -> bool {
     has_critical_session(request)
         || matches!(request, Request::Command { command, .. } if is_reserved::<S>(command, rules))
 }
 
-fn is_reserved<S: StateMachine>(command: &S::Command, rules: RulesNumber) -> bool {
-    S::rules_raised_by(command).is_some() || S::rules_needed_by(command) > rules
+fn is_reserved<S: StateMachine>(command: &S::Command, rules: Known) -> bool {
+    S::rules_raised_by(command).is_some() || needs_more::<S>(command, rules)
+}
+
+fn needs_more<S: StateMachine>(command: &S::Command, (rules, version): Known) -> bool {
+    S::rules_needed_by(command) > rules || S::command_version(command) > version
 }
 
 /// Whether a request belongs to a session for critical commands.
@@ -33,7 +40,7 @@ fn has_critical_session<C>(request: &Request<C>) -> bool {
 pub(super) fn is_forged<S: StateMachine>(
     header: &Header,
     entries: &[Entry<S::Command>],
-    (end, rules): (Index, RulesNumber),
+    (end, rules): (Index, Known),
 ) -> bool {
     match header.message {
         Message::Append { term, prev, entries: of, count, .. } => {
@@ -49,17 +56,17 @@ pub(super) fn is_forged<S: StateMachine>(
 }
 
 /// Whether a program that knows only these rules could not read the entry. A correct log has none above the rules of the charter.
-pub(super) fn is_too_new<S: StateMachine>(entry: &Entry<S::Command>, rules: RulesNumber) -> bool {
+pub(super) fn is_too_new<S: StateMachine>(entry: &Entry<S::Command>, rules: Known) -> bool {
     match &entry.body {
         Body::Due(command) | Body::Request(Request::Command { command, .. }) => {
-            S::rules_raised_by(command) > Some(rules) || S::rules_needed_by(command) > rules
+            S::rules_raised_by(command) > Some(rules.0) || needs_more::<S>(command, rules)
         }
         _ => false,
     }
 }
 
 /// Whether a leader may not append this entry.
-fn is_forbidden<S: StateMachine>(entry: &Entry<S::Command>, rules: RulesNumber) -> bool {
+fn is_forbidden<S: StateMachine>(entry: &Entry<S::Command>, rules: Known) -> bool {
     match &entry.body {
         Body::Barrier => false,
         Body::Due(command) => is_reserved::<S>(command, rules),

@@ -126,7 +126,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             }
             In::Message { from, ref header, entries, .. } => {
                 let end = self.opening().end.entry.index;
-                if is_forged::<S>(header, entries, (end, self.decided.rules())) {
+                if is_forged::<S>(
+                    header,
+                    entries,
+                    (end, self.decided.known(self.replica.state().group_version())),
+                ) {
                     out.event(Event::Ignored { from, why: Ignored::Impossible });
                 } else if !entries.is_empty() && !self.schedule.is_steady() && !self.has_room() {
                     out.event(Event::Ignored { from, why: Ignored::NoRoom });
@@ -139,7 +143,12 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             }
             In::Admit { .. } | In::Dismiss(_) | In::Reconfigure(_) => Err(Refused::Meaningless),
             In::Submit { requests }
-                if requests.iter().any(|it| is_reserved_request::<S>(it, self.decided.rules())) =>
+                if requests.iter().any(|it| {
+                    is_reserved_request::<S>(
+                        it,
+                        self.decided.known(self.replica.state().group_version()),
+                    )
+                }) =>
             {
                 Err(Refused::Meaningless)
             }

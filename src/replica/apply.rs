@@ -71,10 +71,13 @@ impl<S: StateMachine> Replica<S> {
                 }
                 out.event(Event::SessionEvicted { client });
             }
+            if self.state.has_failed() {
+                break;
+            }
             self.applied = at;
         }
         if self.applied.entry.index < self.from_raft.committed {
-            self.stop(out); // An entry is missing.
+            self.stop(out); // An entry is missing, or the state has failed.
         }
         if self.applied.entry.index > before {
             out.push(Output::Applied { index: self.applied.entry.index });

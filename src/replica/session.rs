@@ -145,7 +145,9 @@ impl<R: Codec> Sessions<R> {
                         session.pass_response(*client, at.entry.term.epoch(), kept);
                     }
                     let response = state.apply_for(behind.unwrap_or(*client), at, command);
-                    session.answer(*sequence, response, at.entry.index);
+                    if !state.has_failed() {
+                        session.answer(*sequence, response, at.entry.index);
+                    }
                 }
             }
         }

@@ -79,7 +79,11 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
 
     /// Whether a request needs newer rules than the state has. An older program could not execute it.
     pub(super) fn is_too_new(&self, request: &Request<S::Command>) -> bool {
-        matches!(&request.work, Work::Command(it) if S::rules_needed_by(it) > self.council.state().rules_number().unwrap_or_default())
+        let (Work::Command(it), state) = (&request.work, self.council.state()) else {
+            return false;
+        };
+        S::rules_needed_by(it) > state.rules_number().unwrap_or_default()
+            || (S::command_version(it) > state.group_version() && S::rules_raised_by(it).is_none())
     }
 
     /// Whether a request has a higher number than all executed requests of its client.

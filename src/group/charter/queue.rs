@@ -88,6 +88,21 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         Answer::Noted
     }
 
+    /// Raises the rules number and the version.
+    pub(super) fn raise(
+        &mut self,
+        at: Position,
+        to: (RulesNumber, u32),
+        command: Option<&C>,
+    ) -> Answer {
+        if to.0 > self.rules || to.1 > self.version {
+            (self.rules, self.version) = (to.0.max(self.rules), to.1.max(self.version));
+            self.raise = command.cloned();
+            self.queue_raise(at);
+        }
+        Answer::Noted
+    }
+
     /// Queues the command that raises the rules number of the replicas. The members decree a number only once, so the command
     /// waits if the queue is full. It uses the session of client zero, which identifies no client.
     pub(super) fn queue_raise(&mut self, at: Position) {

@@ -103,6 +103,9 @@ pub enum Decree<C> {
         /// Whether it is a [`Batch`](Self::Batch).
         is_batch: bool,
     },
+    /// As [`RaiseRules`](Self::RaiseRules), to rules 7 or later, and also raises the version of the application.
+    #[doc(hidden)]
+    RaiseVersion { to: RulesNumber, version: u32, command: Option<C> },
 }
 
 crate::impl_codec!(enum Decree<C> {
@@ -120,6 +123,7 @@ crate::impl_codec!(enum Decree<C> {
     11 => Batch(commands),
     12 => ReportForRequests { report, notes, further },
     13 => Named { name, commands, is_batch },
+    14 => RaiseVersion { to, version, command },
 });
 
 impl<C> Decree<C> {

@@ -110,8 +110,9 @@ impl Wiring {
         let Request { client, sequence, work: Work::Command(ref decree) } = *request else {
             return None;
         };
-        let ends_epoch =
-            !decree.critical_commands().is_empty() && member.is_open((client, sequence));
+        let ends_epoch = !decree.critical_commands().is_empty()
+            && member.is_open((client, sequence))
+            && R::command_version(decree) <= member.council().state().group_version();
         ends_epoch.then(|| Input::Request {
             client,
             sequence: member.council().state().charter().name_of(sequence, decree),

@@ -3,6 +3,7 @@
 pub(crate) mod agreement;
 pub mod cluster;
 mod collecting;
+pub(crate) mod comparison;
 pub mod council;
 pub(crate) mod degraded;
 pub mod hybrid;

@@ -1,7 +1,9 @@
 //! Why a node has stopped.
 
+use crate::service::vitals::Panicked;
 use crate::storage::store::DiskFailed;
 use quorate::event;
+use quorate::id::GroupId;
 use std::fmt;
 use std::fmt::Display;
 
@@ -32,6 +34,11 @@ impl Stopped {
     #[must_use]
     pub fn for_good(why: impl Display) -> Self {
         Self(format!("{why}{MARK}"))
+    }
+
+    /// The end of a replica whose application has panicked.
+    pub(crate) fn by_panic(group: GroupId, why: &Panicked) -> Self {
+        Self::for_good(format!("group {group} has stopped on this node: {why}"))
     }
 
     /// The end of a node whose machine has stopped. Only a failed write may pass: after a conflict, a restart would forget what was

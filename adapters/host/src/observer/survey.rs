@@ -7,6 +7,7 @@ use quorate::raft::Raft;
 #[derive(Default)]
 pub(crate) struct Survey {
     figures: SortedMap<&'static str, u64>,
+    first: SortedMap<String, u64>,
     /// The most entries that each node lacks in a group that this one leads.
     pub(super) lags: SortedMap<NodeId, u64>,
 }
@@ -19,6 +20,11 @@ impl Survey {
     /// For figures with a limit in each group: the fullest group counts.
     pub(crate) fn most(&mut self, all: impl IntoIterator<Item = (&'static str, u64)>) {
         all.into_iter().for_each(|it| self.combine(it, u64::max));
+    }
+
+    /// For figures that name a node: the first group that has them counts.
+    pub(crate) fn first(&mut self, all: impl IntoIterator<Item = (String, u64)>) {
+        all.into_iter().for_each(|(name, value)| _ = self.first.entry(name).or_insert(value));
     }
 
     fn combine(&mut self, (name, value): (&'static str, u64), by: fn(u64, u64) -> u64) {
@@ -51,6 +57,10 @@ impl Survey {
     }
 
     pub(crate) fn figures(&self) -> Vec<(String, u64)> {
-        self.figures.iter().map(|it| ((*it.0).to_owned(), *it.1)).collect()
+        self.figures
+            .iter()
+            .map(|it| ((*it.0).to_owned(), *it.1))
+            .chain(self.first.clone())
+            .collect()
     }
 }

@@ -1,14 +1,16 @@
 //! What a node needs of a state machine, beside applying commands.
 
+use super::vitals::{StateHash, Vitals};
 use quorate::StateMachine;
 use quorate::id::ClientId;
+use quorate::rules::RulesNumber;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 /// A state machine that can be served: what travels has a form in bytes, and it answers queries.
 ///
-/// Implement [`Application`](super::application::Application) instead, unless the state needs
-/// [commands that are due at some time](StateMachine::due) or a snapshot format of its own.
+/// Implement [`Application`](super::application::Application) instead, unless the state
+/// [measures time](StateMachine::MEASURES_TIME) or needs a snapshot format of its own.
 ///
 /// ```
 /// # use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
@@ -51,6 +53,10 @@ pub trait Service:
     /// How many bytes of a command's encoding the library has added to the user's. They do not count against `max_command_bytes`.
     #[doc(hidden)]
     const WRAPPING: usize = 0;
+
+    /// Whether this is an [`Application`](super::application::Application).
+    #[doc(hidden)]
+    const IS_APPLICATION: bool = false;
 
     /// Answers a query from the present state.
     fn answer(&self, query: &Self::Query) -> Self::Answer;
@@ -115,6 +121,32 @@ pub trait Service:
     /// Whether microcontrollers in the group know this command. An entry that they do not know would stop them.
     fn is_for_boards(_: &Self::Command) -> bool {
         true
+    }
+
+    /// The version of the application in this program.
+    #[doc(hidden)]
+    #[must_use]
+    fn program_version() -> u32 {
+        1
+    }
+
+    /// The command that raises both the rules number and the version.
+    #[doc(hidden)]
+    #[must_use]
+    fn raise_version(_: RulesNumber, _: u32) -> Option<Self::Command> {
+        None
+    }
+
+    /// What the node keeps beside the state of an application in memory.
+    #[doc(hidden)]
+    fn vitals(&self) -> Option<&Vitals> {
+        None
+    }
+
+    /// The hash of such a state, if members can compare it.
+    #[doc(hidden)]
+    fn state_hash(&self, _budget: usize) -> Option<StateHash> {
+        None
     }
 
     /// Figures about the state for operators, such as how many leases are held and how many may be. Names have lower-case

@@ -13,7 +13,9 @@ pub(crate) mod queries;
 pub mod rules;
 pub(crate) mod size;
 
+pub(crate) mod fingerprint;
 mod interface;
+pub(crate) mod vitals;
 
 pub use interface::Service;
 pub use size::MAX_COMMAND_BYTES;

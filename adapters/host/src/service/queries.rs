@@ -1,6 +1,7 @@
 //! A node's reply to a query.
 
 use super::Service;
+use super::vitals::guarded;
 use crate::wire::protocol::ReplyBody;
 
 /// Why a query is refused.
@@ -17,5 +18,17 @@ pub(crate) fn reply_to<S: Service, R>(state: &S, query: &S::Query) -> ReplyBody<
     if state.is_too_long(query) {
         return ReplyBody::Rejected(TOO_MUCH.to_owned());
     }
-    ReplyBody::Answer(state.answer(query))
+    if state.has_failed() {
+        return ReplyBody::NotLeader { leader: None };
+    }
+    answer(|| state.answer(query)).map_or_else(ReplyBody::Rejected, ReplyBody::Answer)
+}
+
+/// A query that panics fails alone, because it cannot have changed the state.
+pub(crate) fn answer<T>(work: impl FnOnce() -> T) -> Result<T, String> {
+    guarded(work).map_err(|it| {
+        format!(
+            "the query has panicked with {it}; correct the query, or the function that answers it"
+        )
+    })
 }

@@ -10,9 +10,12 @@
 //! A node with many groups raises the number of the directory in this way. The leader of each group then raises that of its
 //! group to the same.
 //!
+//! The [version](super::application::Application::version) of an application rises with the same questions, decrees and command.
+//!
 //! A node begins every log with rules 1, whatever number its state machine was made with. The number then comes from the
 //! log and the snapshots alone, so it is the same on all members.
 
+use super::Service;
 use quorate::StateMachine;
 use quorate::replica::Request;
 use quorate::rules::{RAISER, RulesNumber};
@@ -56,11 +59,60 @@ pub(crate) fn is_reserved<S: StateMachine>(request: &Request<S::Command>) -> boo
     *client == RAISER || S::rules_raised_by(command).is_some()
 }
 
-/// The requests with which the leader of a Raft group raises the number. All leaders use the same session and sequence
-/// number, so the command takes effect once.
-pub(crate) fn requests<C>(to: RulesNumber, command: C) -> [Request<C>; 2] {
-    let (client, sequence) = (RAISER, to.number().into());
-    [Request::Open { client }, Request::Command { client, sequence, command }]
+/// A rules number, and a version of the application.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct Edition {
+    pub(crate) version: u32,
+    pub(crate) rules: RulesNumber,
+}
+
+impl From<RulesNumber> for Edition {
+    fn from(rules: RulesNumber) -> Self {
+        Self { version: 1, rules }
+    }
+}
+
+impl Default for Edition {
+    fn default() -> Self {
+        RulesNumber::FIRST.into()
+    }
+}
+
+impl Edition {
+    pub(crate) fn of(state: &impl StateMachine) -> Self {
+        Self { version: state.group_version(), rules: state.rules_number().unwrap_or_default() }
+    }
+
+    /// The higher of both rules numbers, and of both versions.
+    pub(crate) fn join(self, other: Self) -> Self {
+        Self { version: self.version.max(other.version), rules: self.rules.max(other.rules) }
+    }
+
+    /// Whether this has a higher rules number or a higher version.
+    pub(crate) fn exceeds(self, other: Self) -> bool {
+        self.join(other) != other
+    }
+
+    /// The command that raises a group to this.
+    pub(crate) fn command<S: Service>(self) -> Option<S::Command> {
+        if self.version > 1 {
+            S::raise_version(self.rules, self.version)
+        } else {
+            S::raise_rules(self.rules)
+        }
+    }
+
+    /// The sequence number of that command. It rises with either part.
+    pub(crate) fn sequence(self) -> u64 {
+        u64::from(self.version.saturating_sub(1)) << 8 | u64::from(self.rules.number())
+    }
+
+    /// The requests with which the leader of a Raft group submits it. All leaders use the same session and sequence number, so the
+    /// command takes effect once.
+    pub(crate) fn requests<C>(self, command: C) -> [Request<C>; 2] {
+        let (client, sequence) = (RAISER, self.sequence());
+        [Request::Open { client }, Request::Command { client, sequence, command }]
+    }
 }
 
 #[cfg(test)]

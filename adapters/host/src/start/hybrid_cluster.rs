@@ -57,6 +57,8 @@ pub(super) fn rules() -> RulesNumber {
 
 /// What all replicas of a node are made with.
 pub(crate) struct Own {
+    /// The version of the application in this program.
+    pub(crate) version: u32,
     pub(crate) keys: Keys,
     pub(crate) id: MemberId,
     address: Address,
@@ -128,6 +130,7 @@ pub(crate) fn open<P: Platform>(
     let (log, contents) = SharedLog::open(disk, options).map_err(StartError::Node)?;
     folder.record_log().map_err(of_folder)?;
     let own = Own {
+        version: 1,
         keys,
         id: MemberId {
             node: NodeId::new(node.id),
@@ -219,8 +222,10 @@ pub(crate) fn recover<S: Service<Command: Codec>>(
             .map_err(|it| StartError::Council(council_store::OpenError::Folder(it.0)))?;
     }
 
-    if id != DIRECTORY {
-        council.raise_rules_up_to(rules);
+    if id == DIRECTORY {
+        council = council.of_version(own.version);
+    } else {
+        council.raise_rules_up_to(rules.into());
         if seat.since > Index::ZERO {
             // This node may have had the seat before. Its member of the directory notices a lost disk.
             council.ignore_earlier_councils();

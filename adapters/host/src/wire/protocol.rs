@@ -123,6 +123,26 @@ pub(crate) fn parts_of(header: Header) -> impl Iterator<Item = Header> {
     std::iter::once(first).chain(second)
 }
 
+impl<C> MemberMessage<C> {
+    /// What stands for a message whose entries cannot be decoded: its header, and a chunk. `None` for any other malformed one.
+    #[cold]
+    pub(crate) fn unreadable(body: &[u8]) -> Option<Self> {
+        let mut short = MemberMessage::<()>::empty();
+        let header: Header = match body {
+            // The header is read first.
+            [short::MARK, rest @ ..] => (short::read(rest, &mut short), short.header).1,
+            _ => postcard::from_bytes(body).ok()?,
+        };
+        Some(Self { header, entries: Vec::new(), chunk: vec![0] }).filter(Self::is_unreadable)
+    }
+
+    #[inline]
+    pub(crate) const fn is_unreadable(&self) -> bool {
+        !self.chunk.is_empty()
+            && matches!(self.header.message, quorate::raft::Message::Append { count: 1.., .. })
+    }
+}
+
 impl<C: DeserializeOwned> MemberMessage<C> {
     /// A message to [`read`](Self::read) into.
     #[must_use]

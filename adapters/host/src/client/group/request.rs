@@ -3,7 +3,7 @@
 use super::{refused, unanswered};
 use crate::client::NoAnswer;
 use crate::client::session::Failure;
-use crate::group::council::{Answered, Asked};
+use crate::group::council::{Answered, Asked, Said};
 use crate::group::hybrid::{Certified, Decided, Epoch};
 use crate::service::Service;
 use crate::service::codec::{readable, unreadable_request};
@@ -111,8 +111,11 @@ impl<T: DeserializeOwned + 'static> SignedRequest<T> {
     pub fn query<S: Service<Answer = T>>(query: S::Query) -> Result<Self, Failure> {
         check(&query)?;
         Self::new(Kind::Read, Asked::<(), _>::Read(query).to_bytes(), |it| {
-            match Answered::<(), T>::from_bytes(&it.answer) {
-                Some(Answered::Read(answer)) => Ok(answer),
+            match postcard::from_bytes(&it.answer) {
+                Ok(Said::<(), T>::Read(answer)) => Ok(answer),
+                Ok(Said::Panicked) => {
+                    refused("the query has panicked; the members' standard error has the message")
+                }
                 _ => Err(Failure::nonsense()),
             }
         })
@@ -126,7 +129,7 @@ impl<T: DeserializeOwned + 'static> SignedRequest<Certified<T>> {
     /// [`Failure::Refused`] if it is too large.
     pub fn certified(query: &impl Serialize, earliest: u32) -> Result<Self, Failure> {
         Self::new(Kind::StaleRead, Certified::<T>::request(query, earliest), |it| {
-            let why = "the answer is longer than 16 MiB, or of another type; ask for less";
+            let why = "the query has panicked, or the answer is longer than 16 MiB, or of another type; a read without signatures says which";
             Certified::of(it.at, &it.answer).map_or_else(|| refused(why), Ok)
         })
     }

@@ -22,7 +22,7 @@ mod replies;
 mod sharing;
 
 use crate::config::council::Config;
-use crate::group::council::Answered;
+use crate::group::council::Said;
 use crate::group::council::wire::Refusal;
 use crate::service::Service;
 use crate::signing::{
@@ -82,7 +82,7 @@ fn beginning() -> (u64, u64) {
 
 /// What follows the answer in a reply: the name of its request, and then perhaps a path.
 fn after_answer<S: Service>(reply: &Reply) -> Option<&[u8]> {
-    Some(postcard::take_from_bytes::<Answered<S::Response, S::Answer>>(&reply.result).ok()?.1)
+    Some(postcard::take_from_bytes::<Said<S::Response, S::Answer>>(&reply.result).ok()?.1)
 }
 
 /// A client, without IO. It has one request at a time.

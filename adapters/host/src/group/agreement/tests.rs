@@ -14,7 +14,7 @@ impl Member {
 
     fn settle(&mut self, rules: RulesNumber) -> Vec<Message> {
         let (members, timeout) = (Members::first(4), Span::secs(1));
-        let group = Group { rules, members, voters: members, quorum: 3, timeout };
+        let group = Group { rules: rules.into(), members, voters: members, quorum: 3, timeout };
         self.0.settle(self.1, group, &|_| None).0
     }
 
@@ -35,14 +35,14 @@ impl Member {
     /// Takes answers, and returns whether the member decrees.
     fn decrees_after(&mut self, round: u64, answers: &[(u8, u8)]) -> bool {
         for &(from, knows) in answers {
-            self.hear(from, Message::Answer { round, knows });
+            self.hear(from, Message::Answer { round, knows, version: 1 });
         }
-        let decree = Message::Decree { to: NEWEST.number(), signature: None };
+        let decree = Message::Decree { to: NEWEST.number(), signature: None, version: 1 };
         self.settle(RulesNumber::FIRST).contains(&decree)
     }
 
     fn held_by(&self) -> Vec<String> {
-        let figures = self.0.standing(RulesNumber::FIRST).figures(&|it| it.number().into());
+        let figures = self.0.standing(RulesNumber::FIRST.into()).figures(&|it| it.number().into());
         let held = figures.iter().filter_map(|it| it.0.strip_prefix("rules_held_by_"));
         held.map(str::to_owned).collect()
     }
@@ -65,9 +65,9 @@ fn a_member_decrees_only_when_all_have_answered_twice_in_a_row() {
     assert!(!member.decrees_after(third, &all), "1 has said so only once");
     let fourth = member.ask();
     assert!(member.decrees_after(fourth, &all));
-    assert_eq!(member.0.take_raise(1).map(|it| it.0), Some(NEWEST));
+    assert_eq!(member.0.take_raise(1).map(|it| it.0.rules), Some(NEWEST));
     assert!(member.0.take_raise(1).is_none(), "once in a round");
-    assert!(member.settle(NEWEST).is_empty() && member.0.is_settled(NEWEST));
+    assert!(member.settle(NEWEST).is_empty() && member.0.is_settled(NEWEST.into()));
     assert_eq!((member.0.deadline(), member.held_by()), (None, vec![]));
 }
 
@@ -76,8 +76,8 @@ fn a_member_that_keeps_its_rules_says_so_and_raises_nothing() {
     let mut member = Member::new(Policy::Keep);
     assert!(member.settle(RulesNumber::FIRST).is_empty());
     let answer = member.hear(1, Message::Question { round: 7 });
-    assert_eq!(answer, Some(Message::Answer { round: 7, knows: 1 }));
-    member.hear(1, Message::Decree { to: NEWEST.number(), signature: None });
+    assert_eq!(answer, Some(Message::Answer { round: 7, knows: 1, version: 1 }));
+    member.hear(1, Message::Decree { to: NEWEST.number(), signature: None, version: 1 });
     assert!(member.0.take_raise(1).is_none());
     assert_eq!(member.held_by(), ["0"]);
 }
@@ -95,7 +95,7 @@ fn a_forced_decree_needs_a_quorum_that_knows_the_rules() {
 #[test]
 fn only_valid_and_fresh_decrees_of_members_count() {
     let mut member = Member::new(Policy::Raise);
-    let decree = |to| Message::Decree { to, signature: None };
+    let decree = |to| Message::Decree { to, signature: None, version: 1 };
     member.ask();
     member.hear(1, decree(NEWEST.number()));
     member.hear(2, decree(NEWEST.number() + 1));

@@ -16,6 +16,7 @@ use crate::group::raft::jobs::{Finished, Job};
 use crate::group::raft_member::Caller;
 use crate::group::{Stopped, earlier};
 use crate::service::Service;
+use crate::service::vitals::Vitals;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::asides;
 use quorate::Refused;
@@ -80,6 +81,10 @@ impl<S: Service> Databases<S> {
     /// The last entry that the database of a group has applied.
     pub(super) fn applied(&self, group: GroupId) -> Option<Index> {
         self.open.get(&group).map(|it| it.backlog.applied())
+    }
+
+    pub(super) fn vitals(&self, group: GroupId) -> Option<&Vitals> {
+        self.open.get(&group).map(|it| it.database.vitals())
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
@@ -252,12 +257,16 @@ impl<S: Service> Driver<S> {
             return Ok(());
         };
         it.jobs -= 1;
+        let was_well = it.database.vitals().panic.is_none();
         let progress = it
             .database
             .finish(self.now.mono, result)
             .map_err(|why| Stopped(format!("group {group}: {}", why.0)))?;
         if let Some((index, durable)) = progress {
             it.backlog.applied_up_to(self.now.mono, index, durable);
+        }
+        if was_well {
+            self.stop_after_panic(group, io);
         }
         // At once, because the next job replaces the outcomes of this one.
         self.settle_database(group, io);
@@ -303,7 +312,7 @@ impl<S: Service> Driver<S> {
             self.databases.fetching.remove(group);
         }
         let (it, replica) = self.databases.open.get_mut(&group).zip(self.node.group(group))?;
-        let mut log = Log::of(replica, &it.backlog);
+        let mut log = Log::of(replica, &it.backlog).at(self.now);
         log.may_fetch = may_fetch;
         let (errands, key) = (it.database.errands(now, &log), (group, it.since));
         while let Some(work) = it.database.next_job() {

@@ -83,6 +83,8 @@ impl<S: Service> Driver<S> {
             member.close(&why);
         }
         let _ = self.node.close(group);
+        self.applications.comparisons.remove(&group);
+        self.applications.unread.remove(&group);
         let Some(gone) = self.groups.remove(&group) else { return };
         for (connection, request) in self.backlog.remove(gone.queues) {
             reply::<S>(group, (connection, request.number), why(), io);

@@ -12,6 +12,7 @@ pub mod admission;
 pub(crate) mod alone;
 pub(crate) mod anew;
 mod answering;
+mod application;
 pub(crate) mod backup;
 mod clients;
 mod clocks;

@@ -2,6 +2,7 @@
 
 use super::Io;
 use super::alone::{DegradedGroups, seen};
+use super::application::Applications;
 use super::clients::{Body, reply, reply_with};
 use super::databases::Open;
 use super::directory::DIRECTORY;
@@ -13,7 +14,8 @@ use super::state::{
 use super::view::View;
 use crate::group::raft_member::{Caller, Clients, NodeView, RaftMember};
 use crate::observer::Durations;
-use crate::service::queries::TOO_MUCH;
+use crate::service::queries::{self, TOO_MUCH};
+use crate::service::vitals::Vitals;
 use crate::service::{Service, rules};
 use crate::storage::backup::file::Backup;
 use crate::storage::backup::transfer::Kept;
@@ -32,6 +34,7 @@ pub(super) struct GroupView<'a, S: Service, I> {
     node: &'a Node<State<S>>,
     pub(super) view: &'a View,
     alone: &'a mut DegradedGroups<S>,
+    applications: &'a Applications,
     backup: &'a mut Kept,
     commits: &'a Durations,
     now: Instant,
@@ -46,12 +49,24 @@ impl<S: Service> Driver<S> {
         id: GroupId,
         io: &'a mut I,
     ) -> Option<RaftMember<GroupView<'a, S, I>>> {
-        let Self { node, view, alone, backup, .. } = self;
+        let Self { node, view, alone, applications, backup, .. } = self;
         let (group, replica) = (self.groups.get_mut(&id)?, node.group(id)?);
         let (database, now) = (self.databases.get_mut(id), self.now.mono);
         let commits = &self.observer.totals.commits;
-        let it =
-            GroupView { id, group, replica, database, node, view, alone, backup, commits, now, io };
+        let it = GroupView {
+            id,
+            group,
+            replica,
+            database,
+            node,
+            view,
+            alone,
+            applications,
+            backup,
+            commits,
+            now,
+            io,
+        };
         Some(RaftMember(it))
     }
 }
@@ -97,6 +112,12 @@ impl<S: Service, I: Io> NodeView for GroupView<'_, S, I> {
         Some((self.replica.state().service()?, command))
     }
 
+    fn vitals(&self) -> Option<(&Vitals, bool)> {
+        let of_database = self.database.as_ref().map(|it| it.database.vitals());
+        let it = of_database.or_else(|| self.replica.state().service()?.vitals())?;
+        Some((it, self.applications.expects_more_than(it.version)))
+    }
+
     fn too_new(&self, command: &CommandOf<S>) -> Body<S> {
         let needed = State::<S>::rules_needed_by(command);
         if super::rules::of_cluster(self.node, self.view) >= Some(needed) {
@@ -116,7 +137,13 @@ impl<S: Service, I: Io> NodeView for GroupView<'_, S, I> {
         if matches!((state, query), (State::Service(it), OneOf::Service(q)) if it.is_too_long(q)) {
             return ReplyBody::Rejected(TOO_MUCH.to_owned());
         }
-        state.answer(query).map_or(ReplyBody::Unknown, |it| ReplyBody::Answer(Inner(it)))
+        if state.has_failed() {
+            return ReplyBody::NotLeader { leader: None };
+        }
+        match queries::answer(|| state.answer(query)) {
+            Ok(answer) => answer.map_or(ReplyBody::Unknown, |it| ReplyBody::Answer(Inner(it))),
+            Err(why) => ReplyBody::Rejected(why),
+        }
     }
 
     fn backup(&mut self) -> (&mut Kept, impl FnOnce() -> Option<Backup>) {

@@ -94,6 +94,10 @@ impl<S: Service> Driver<S> {
                     .chain(size::figures(replica)),
             );
             survey.most([("snapshot_running", (it.storing > 0).into())]);
+            survey.first(
+                self.applications.comparisons.get(&id).into_iter().flat_map(|it| it.figures(id)),
+            );
+            survey.sum([("groups_stopped", replica.raft().stopped().is_some().into())]);
             survey.sum(self.databases.figures(id, replica));
         }
         let (led, (ahead, behind)) =

@@ -63,7 +63,8 @@ impl<S: Service> Driver<S> {
                     .databases
                     .applied(group)
                     .map_or(status.applied, |it| status.applied.min(it.number()));
-                Status { applied, ..status }
+                let unread = self.applications.unread.get(&group).into_iter();
+                unread.fold(Status { applied, ..status }, |status, it| it.correct(status))
             }
             None => status_without_replica(node, group),
         }

@@ -10,7 +10,7 @@ use super::wire::encode_beside;
 use crate::group::agreement::{Agreement, Group, Message};
 use crate::observer::rules_line;
 use crate::service::Service;
-use crate::service::rules::{self, Policy};
+use crate::service::rules::{Edition, Policy};
 use crate::sorted::SortedSet;
 use quorate::StateMachine as _;
 use quorate::id::{GroupId, Members, NodeId, Slot};
@@ -30,6 +30,8 @@ const PAUSE: Span = Span::millis(20);
 /// What a node keeps for that.
 pub(crate) struct Raising {
     pub(super) agreement: Agreement,
+    /// The slot and the policy with which this node has started.
+    pub(super) start: (Slot, Policy),
     /// The groups that this node may lead and whose number may be lower than that of the directory.
     behind: SortedSet<GroupId>,
     next_at: Instant,
@@ -42,7 +44,13 @@ impl Raising {
     pub(crate) fn new(me: Slot, policy: Policy, is_server: bool) -> Self {
         let most = RulesNumber::new(super::map::RULES - 1).filter(|_| !is_server);
         let agreement = Agreement::new(me, policy).up_to(most.unwrap_or(RulesNumber::NEWEST));
-        Self { agreement, behind: SortedSet::new(), next_at: Instant::ORIGIN, basis: None }
+        Self {
+            agreement,
+            start: (me, policy),
+            behind: SortedSet::new(),
+            next_at: Instant::ORIGIN,
+            basis: None,
+        }
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
@@ -71,7 +79,14 @@ impl<S: Service> Driver<S> {
         }
     }
 
-    fn agrees_as(&self, node: NodeId) -> Option<Slot> {
+    /// These nodes, for an agreement about what follows this edition.
+    pub(super) fn nodes_with(&self, rules: Edition) -> Group {
+        let members: Members = self.agreeing().into_iter().map(|it| it.0).collect();
+        let quorum = (members.len() / 2).saturating_add(1);
+        Group { rules, members, voters: members, quorum, timeout: self.settings.election_timeout }
+    }
+
+    pub(super) fn agrees_as(&self, node: NodeId) -> Option<Slot> {
         self.agreeing().into_iter().find(|it| it.1 == node).map(|it| it.0)
     }
 
@@ -83,16 +98,19 @@ impl<S: Service> Driver<S> {
 
     /// The figures about the rules number of a group.
     pub(super) fn rules_figures(&self, group: GroupId) -> Vec<(String, u64)> {
-        let Some(number) = self.rules_of(group) else { return Vec::new() };
-        let (all, mut it) = (self.agreeing(), self.raising.agreement.standing(number));
+        let all = self.agreeing();
+        let name = |slot| all.iter().find(|it| it.0 == slot).map_or(0, |it| it.1.number());
+        let of_version = self.version_figures(group, &name);
+        let Some(number) = self.rules_of(group).map(Edition::from) else { return of_version };
+        let mut it = self.raising.agreement.standing(number);
         if group != DIRECTORY || self.directory().is_none() {
             if self.view.membership().is_some() {
                 // No node holds these rules back any more.
                 it = Agreement::new(Slot::new(0), Policy::Raise).standing(number);
             }
-            it.known = it.known.min(OF_GROUPS).max(number);
+            it.known = it.known.min(OF_GROUPS.into()).max(number);
         }
-        it.figures(&|slot| all.iter().find(|it| it.0 == slot).map_or(0, |it| it.1.number()))
+        [it.figures(&name), of_version].concat()
     }
 
     /// Handles another node's message about the rules number.
@@ -119,9 +137,12 @@ impl<S: Service> Driver<S> {
             && let Some(me) = self.agrees_as(self.view.me)
         {
             self.raising.agreement.renumber(me);
+            self.applications.agreement.renumber(me);
             self.raising.behind.extend(self.groups.keys());
         }
-        if let Some(rules) = of_directory.filter(|it| !self.raising.agreement.is_settled(*it)) {
+        if let Some(rules) =
+            of_directory.filter(|it| !self.raising.agreement.is_settled((*it).into()))
+        {
             self.agree(rules, io);
         }
         if self.raising.behind.is_empty() || self.now.mono < self.raising.next_at {
@@ -131,11 +152,17 @@ impl<S: Service> Driver<S> {
         let mut left = AT_ONCE;
         for group in std::mem::take(&mut self.raising.behind) {
             let Some(replica) = self.node.group(group) else { continue };
-            let is_behind = replica.state().rules_number().is_some_and(|it| it < rules);
+            let version = self.vitals(group).map(|it| it.version);
+            let to = Edition {
+                rules,
+                version: version.map_or(1, |it| it.max(self.applications.version)),
+            };
+            let is_behind = replica.state().rules_number().is_some_and(|it| it < rules)
+                || version.is_some_and(|it| it < to.version);
             if !is_behind || !replica.raft().leads() {
                 continue;
             }
-            if left > 0 && self.takes_commands(group) && self.raise(group, rules, io) {
+            if left > 0 && self.takes_commands(group) && self.raise(group, to, io) {
                 left = left.saturating_sub(1);
             } else {
                 self.raising.behind.insert(group);
@@ -145,10 +172,7 @@ impl<S: Service> Driver<S> {
 
     /// Agrees with the other nodes on the number of the directory, which has this one.
     fn agree(&mut self, rules: RulesNumber, io: &mut impl Io) {
-        let members: Members = self.agreeing().into_iter().map(|it| it.0).collect();
-        let quorum = (members.len() / 2).saturating_add(1);
-        let timeout = self.settings.election_timeout;
-        let group = Group { rules, members, voters: members, quorum, timeout };
+        let group = self.nodes_with(rules.into());
         let (messages, risen) = self.raising.agreement.settle(self.now.mono, group, &|_| None);
         messages.into_iter().for_each(|it| self.send_rules(|_| true, it));
         if let Some(to) = risen {
@@ -164,14 +188,14 @@ impl<S: Service> Driver<S> {
     }
 
     /// Submits the command that raises the number of a group. Returns whether the log has taken it.
-    fn raise(&mut self, group: GroupId, to: RulesNumber, io: &mut impl Io) -> bool {
+    fn raise(&mut self, group: GroupId, to: Edition, io: &mut impl Io) -> bool {
         let last = |it: &Self| it.node.group(group).map(|it| it.raft().log().last());
         let command = match self.node.group(group).map(replica::Replica::state) {
-            Some(State::Directory(_)) => Directory::raise_rules(to).map(OneOf::Directory),
-            _ => S::raise_rules(to).map(OneOf::Service),
+            Some(State::Directory(_)) => to.command::<Directory>().map(OneOf::Directory),
+            _ => to.command::<S>().map(OneOf::Service),
         };
         let Some(command) = command else { return true };
-        let (before, requests) = (last(self), rules::requests(to, command));
+        let (before, requests) = (last(self), to.requests(command));
         self.submit(group, &requests, io);
         last(self) != before
     }

@@ -121,6 +121,14 @@ impl<S: Service> StateMachine for State<S> {
         }
     }
 
+    fn has_failed(&self) -> bool {
+        self.service().is_some_and(S::has_failed)
+    }
+
+    fn command_version(command: &Self::Command) -> u32 {
+        if let OneOf::Service(it) = command { S::command_version(it) } else { 1 }
+    }
+
     fn rules_number(&self) -> Option<RulesNumber> {
         match self {
             Self::Directory(state) => state.rules_number(),

@@ -129,6 +129,8 @@ pub(super) enum Topic {
     Map,
     Leftover,
     Gossip,
+    Version,
+    Trail,
 }
 
 impl Topic {
@@ -141,6 +143,8 @@ impl Topic {
             Self::Map => b"map",
             Self::Leftover => b"leftover",
             Self::Gossip => b"gossip",
+            Self::Version => b"version",
+            Self::Trail => b"trail",
         }
     }
 
@@ -154,6 +158,8 @@ impl Topic {
             Self::Map,
             Self::Leftover,
             Self::Gossip,
+            Self::Version,
+            Self::Trail,
         ];
         all.into_iter().find_map(|it| Some((it, bytes.strip_prefix(it.mark())?)))
     }
@@ -175,11 +181,26 @@ pub fn read_batch<S: Service>(
 pub(crate) fn batch_of<S: Service>(mut rest: &[u8]) -> Result<Batch<S>, Error> {
     let mut batch = Vec::with_capacity(rest.len().min(FULL) / USUAL_ITEM);
     while !rest.is_empty() {
-        let (item, after) = postcard::take_from_bytes(rest).map_err(|_| Error::Malformed)?;
+        let Ok((item, after)) = postcard::take_from_bytes(rest) else {
+            // An item has no length, so the following ones count as lost.
+            batch.push(unreadable(rest).filter(|_| S::IS_APPLICATION).ok_or(Error::Malformed)?);
+            break;
+        };
         batch.push(item);
         rest = after;
     }
     Ok(batch)
+}
+
+/// As [`MemberMessage::unreadable`], for what [`encode_message`] has written.
+fn unreadable<C>(bytes: &[u8]) -> Option<Item<C>> {
+    let ((variant, group), rest): ((u8, _), _) = postcard::take_from_bytes(bytes).ok()?;
+    let (epoch, rest) = match variant {
+        1 => (0, rest),
+        3 => postcard::take_from_bytes(rest).ok()?,
+        _ => return None,
+    };
+    Some(Item::InEpoch(group, epoch, MemberMessage::unreadable(rest)?))
 }
 
 /// Reads the request of a client, and the group that it is for. A client may ask several groups on one connection.

@@ -30,6 +30,8 @@ pub use permit::Permit;
 pub use status::{MemberStatus, MemberSummary, StatusQuestion};
 pub use wire::{Heard, Packet, Payload, Understood, check};
 
+use crate::service::Service;
+use crate::service::vitals::guarded;
 use quorate::pbft::Output;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -75,6 +77,20 @@ impl<R: DeserializeOwned, A: DeserializeOwned> Answered<R, A> {
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         postcard::from_bytes(bytes).ok()
+    }
+}
+
+/// An [`Answered`], or that the query has panicked. Members need not have the same message for that, so it has none.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Said<R, A> {
+    Done(R),
+    Read(A),
+    Panicked,
+}
+
+impl<R, A> Said<R, A> {
+    fn to<S: Service<Response = R, Answer = A>>(state: &S, query: &S::Query) -> Self {
+        guarded(|| state.answer(query)).map_or(Self::Panicked, Self::Read)
     }
 }
 

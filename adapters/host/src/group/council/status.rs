@@ -164,6 +164,7 @@ impl<S: Service> Member<S> {
             named.map(|(name, value)| (name.to_owned(), value)).collect();
         figures.extend(self.accused().iter().map(|slot| (format!("{ACCUSED}{slot}"), 1)));
         figures.extend(self.rules().iter().flat_map(|it| it.figures(&|slot| slot.number().into())));
+        figures.extend(self.comparison.figures(self.verifier().scope().group));
         figures.extend(self.syncs().figures("sync"));
         MemberStatus(figures, Readiness::Ready)
     }

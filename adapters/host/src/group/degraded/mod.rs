@@ -104,6 +104,11 @@ impl<S: Service, M: Core<S>> Core<S> for Degradable<S, M> {
         super::earlier(self.inner.deadline(), self.alone.as_ref().and_then(|it| it.deadline()))
     }
 
+    #[inline]
+    fn vitals(&self) -> Option<&crate::service::vitals::Vitals> {
+        self.inner.vitals()
+    }
+
     fn is_between_epochs(&self) -> bool {
         self.inner.is_between_epochs()
     }

@@ -282,7 +282,8 @@ impl<S: Service<Command: Codec>> Core<S> for GroupCore<S> {
     fn named_figures(&self) -> Vec<(String, u64)> {
         let Some(CouncilView { mut rules, .. }) = self.council else { return Vec::new() };
         let of_replica = self.group.replica().state().rules_number();
-        rules.number = rules.number.min(of_replica.unwrap_or(rules.number));
+        rules.number.rules = rules.number.rules.min(of_replica.unwrap_or(rules.number.rules));
+        rules.number.version = self.vitals().map_or(rules.number.version, |it| it.version);
         rules.figures(&|slot| self.node_at(slot))
     }
 

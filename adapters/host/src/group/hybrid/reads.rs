@@ -5,6 +5,7 @@
 
 use crate::group::council::{self, Answered, Asked, Understood};
 use crate::service::Service;
+use crate::service::vitals::guarded;
 use crate::signing::LogHash;
 use crate::sorted::SortedMap;
 use crate::wire::frame;
@@ -129,16 +130,19 @@ impl<S: Service<Command: Codec>> Reads<S> {
             let certified = group.checkpoint().at;
             if read.query.is_none() && read.earliest <= certified.entry.term.epoch() {
                 let at = Position { entry: certified.entry, stamp: certified.stamp };
-                reply(&read.request, at, &|| encode(at.entry.term.epoch(), &()));
+                reply(&read.request, at, &|| encode(at.entry.term.epoch(), Some(&())));
                 return false;
             }
-            let Some((state, query)) =
-                state.filter(|_| read.earliest <= epoch).zip(read.query.as_ref())
+            let Some((state, query)) = state
+                .filter(|it| read.earliest <= epoch && !it.has_failed())
+                .zip(read.query.as_ref())
             else {
                 return now < read.until;
             };
             let at = Position { entry: end.entry, stamp: end.stamp };
-            reply(&read.request, at, &|| encode(epoch, &state.answer(query)));
+            reply(&read.request, at, &|| {
+                encode(epoch, guarded(|| state.answer(query)).ok().as_ref())
+            });
             false
         });
         // Without a second state, only the moment at which an epoch begins has a certified one.
@@ -151,8 +155,8 @@ impl<S: Service<Command: Codec>> Reads<S> {
     }
 }
 
-fn encode<A: Serialize>(epoch: u32, answer: &A) -> Vec<u8> {
+fn encode<A: Serialize>(epoch: u32, answer: Option<&A>) -> Vec<u8> {
     let bytes =
         |answer: Option<&A>| postcard::to_stdvec(&Answered::<_, ()>::Done((epoch, answer))).ok();
-    bytes(Some(answer)).filter(|it| it.len() <= LONGEST).or_else(|| bytes(None)).unwrap_or_default()
+    bytes(answer).filter(|it| it.len() <= LONGEST).or_else(|| bytes(None)).unwrap_or_default()
 }

@@ -195,6 +195,14 @@ impl<S: Service<Command: Codec>> StateMachine for Rules<S> {
         of_commands.fold(Charter::<_, LogHash>::rules_needed_by(decree), RulesNumber::max)
     }
 
+    fn group_version(&self) -> u32 {
+        self.0.group_version()
+    }
+
+    fn command_version(decree: &Self::Command) -> u32 {
+        decree.critical_commands().iter().map(S::command_version).fold(1, u32::max)
+    }
+
     fn snapshot<K: Sink + ?Sized>(&self, sink: &mut K) -> Result<(), NoRoom> {
         self.0.snapshot(sink)
     }
@@ -209,6 +217,18 @@ impl<S: Service<Command: Codec>> Service for Rules<S> {
     type Answer = Epoch;
 
     const KIND: &'static str = CHARTER;
+
+    fn program_version() -> u32 {
+        S::program_version()
+    }
+
+    fn raise_version(to: RulesNumber, version: u32) -> Option<Self::Command> {
+        Some(Decree::RaiseVersion {
+            to,
+            version,
+            command: S::raise_version(to, version).or_else(|| S::raise_rules(to)),
+        })
+    }
 
     fn as_ordered(decree: Self::Command, name: Digest) -> Option<Self::Command> {
         decree.named(u64::from_le_bytes(*name.bytes().first_chunk()?))

@@ -189,6 +189,9 @@ impl<S: Service, M: Core<S>, H: Host> Participant<S, M, H> {
         if let Some(failed) = inbox.failure.take() {
             return Err(failed.into());
         }
+        if let Some(why) = self.driver.panic() {
+            return Err(Stopped::by_panic(self.group, why));
+        }
         if let Some(why) = self.driver.replica().raft().stopped() {
             return Err(Stopped::of_machine("the replica", why));
         }

@@ -3,11 +3,11 @@
 use super::{BodyIn, Caller, Clients, NodeView, RaftMember, RequestIn};
 use crate::service::{Service as _, rules, size};
 use crate::wire::protocol::{Ask, ReplyBody, session_of};
-use quorate::Refused;
 use quorate::id::{ClientId, Index};
 use quorate::membership::roster::MemberId;
 use quorate::replica::{Outcome, Request};
 use quorate::time::Instant;
+use quorate::{Refused, StateMachine};
 
 /// A client that waits for an entry to be applied.
 #[derive(Debug)]
@@ -56,6 +56,8 @@ impl<N: NodeView> RaftMember<N> {
             ReplyBody::Rejected(rules::NOT_FOR_CLIENTS.to_owned())
         } else if rules::is_too_new(replica.state(), command) {
             self.0.too_new(command)
+        } else if let Some(body) = self.wants_version(command) {
+            body
         } else if replica.is_too_large()
             && let Some((state, command)) = self.0.service(command)
             && size::is_refused_for_size(replica, command, N::Service::shrinks(command))
@@ -66,6 +68,23 @@ impl<N: NodeView> RaftMember<N> {
         };
         self.0.reply((connection, request.number), body);
         true
+    }
+
+    /// The reply to a command that must wait for a higher version of the application.
+    #[inline]
+    fn wants_version(&self, command: &<N::State as StateMachine>::Command) -> Option<BodyIn<N>> {
+        let (needed, known) = (N::State::command_version(command), N::Service::program_version());
+        let (vitals, will_rise) = (needed.max(known) > 1).then(|| self.0.vitals())??;
+        let has = vitals.version;
+        (needed > has || (will_rise && vitals.is_new())).then(|| match self.0.replica() {
+            // Its state may be behind.
+            it if !it.raft().leads() => self.redirection(),
+            it if will_rise || it.applied().entry.term != it.raft().term() => ReplyBody::Busy("the group is raising its version; try again later".to_owned()),
+            _ => ReplyBody::Rejected(format!(
+                "the command needs version {needed} of the application, and the group has version {has}; upgrade and start all nodes. \
+                 `quorate status` shows which ones hold it back"
+            )),
+        })
     }
 
     /// The replica has refused the submitted requests, so they had no effect.

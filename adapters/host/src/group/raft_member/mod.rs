@@ -11,14 +11,17 @@ mod reads;
 mod replies;
 mod report;
 mod transfer;
+mod unread;
 mod without_quorum;
 
 pub(super) use commands::WaitsFor;
 pub(super) use reads::Reading;
 pub(super) use replies::encode_reply;
 pub(crate) use report::{NO_ROLE, lines_of, role_of, status_without_replica};
+pub(crate) use unread::Unread;
 
 use crate::service::Service;
+use crate::service::vitals::Vitals;
 use crate::storage::backup::file::Backup;
 use crate::storage::backup::transfer::Kept;
 use crate::wire::protocol::{ReplyBody, Request};
@@ -53,6 +56,9 @@ pub(super) trait NodeView {
     const READS: usize;
 
     fn group(&self) -> GroupId;
+
+    /// Those of an application, and whether its version is about to rise.
+    fn vitals(&self) -> Option<(&Vitals, bool)>;
     fn replica(&self) -> &Replica<Self::State>;
     fn clients(&mut self) -> &mut Clients<CommandIn<Self>, Self::Query>;
     /// The node in a slot, with its address.

@@ -36,6 +36,7 @@ impl<N: NodeView> RaftMember<N> {
             Refused::NotLeader { leader } => {
                 ReplyBody::NotLeader { leader: leader.and_then(|it| self.0.place(it)) }
             }
+            Refused::Stopped => ReplyBody::NotLeader { leader: None },
             Refused::Meaningless | Refused::Unfit(_) => ReplyBody::Rejected(refused.to_string()),
             _ => ReplyBody::Busy(refused.to_string()),
         }

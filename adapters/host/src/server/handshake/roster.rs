@@ -70,7 +70,11 @@ impl Door<'_> {
                 }
                 Peer::Member(slot, _) if io.disks.log.waiting.len() < TASKS => {
                     let mut message = MemberMessage::empty();
-                    message.read(body)?;
+                    if let Err(error) = message.read(body) {
+                        message = MemberMessage::unreadable(body)
+                            .filter(|_| S::IS_APPLICATION)
+                            .ok_or(error)?;
+                    }
                     events.push(Event::Member(slot, message));
                 }
                 _ => {}

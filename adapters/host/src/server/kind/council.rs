@@ -182,7 +182,13 @@ impl<S: Service> Node for CouncilNode<S> {
         if self.member.deadline().is_some_and(|at| at <= io.now.mono) {
             self.member.tick(io.now, &mut self.effects);
         }
+        for line in self.member.compare(io.now.mono, &mut self.effects) {
+            self.log.line(io, line);
+        }
         self.perform(io);
+        if let Some(why) = self.member.council().state().vitals().and_then(|it| it.panic.as_ref()) {
+            return Err(Stopped::by_panic(self.member.verifier().scope().group, why));
+        }
         self.log.follow(io, &mut self.port.lines, &mut self.links);
         if self.member.has_lost_disk() {
             return Err(Stopped(LOST_DISK.to_owned()));
@@ -194,7 +200,7 @@ impl<S: Service> Node for CouncilNode<S> {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.member.deadline()
+        crate::group::earlier(self.member.deadline(), self.member.comparison.deadline())
     }
 
     fn greet(&mut self, io: &mut Io, attempt: Attempt, greeting: Greeting<'_>) -> Verdict {

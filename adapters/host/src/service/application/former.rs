@@ -1,12 +1,12 @@
 //! The state of an earlier version of an application.
 
-use crate::service::codec::{Serde, readable};
-use quorate::codec::decode_all;
+use crate::service::codec::readable;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt;
 
-type Read<A> = Box<dyn Fn(&[u8]) -> Option<A>>;
+/// Also says whether the state has taken all bytes.
+type Read<A> = Box<dyn Fn(&[u8]) -> Option<(A, bool)>>;
 type Write<A> = Box<dyn Fn(&A) -> Option<Vec<u8>>>;
 
 /// How the state `A` becomes that of an earlier [version](super::Application::version), and back.
@@ -34,7 +34,9 @@ impl<A: 'static> Former<A> {
         write: fn(&A) -> F,
     ) -> Self {
         Self {
-            read: Box::new(move |bytes| decode_all(bytes).ok().map(|Serde(it)| read(it))),
+            read: Box::new(move |bytes| {
+                postcard::take_from_bytes(bytes).ok().map(|(it, rest)| (read(it), rest.is_empty()))
+            }),
             write: Box::new(move |state| readable::<F>(&write(state)).ok()),
         }
     }

@@ -5,13 +5,15 @@
 //! stay side by side, and every state merges each value that arrives in its document.
 
 use super::messages::{Command, Response};
-use super::{Application, Class, mergeable_part};
+use super::{Application, Class, forms, mergeable_part};
 use crate::service::Service;
-use crate::service::codec::{Serde, readable};
+use crate::service::fingerprint;
+use crate::service::vitals::{Panicked, StateHash, Vitals, guarded};
 use postcard::ser_flavors::Size;
-use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all, digest};
+use quorate::codec::{Codec, Malformed, NoRoom, Sink, digest};
 use quorate::crdt::{Delta, Document};
 use quorate::group::Mergeable;
+use quorate::hlc::Stamp;
 use quorate::id::Index;
 use quorate::limits::{LARGEST_DOCUMENT, SERVER};
 use quorate::rules::RulesNumber;
@@ -33,6 +35,9 @@ const _: () = assert!(SERVER.members * LONGEST < LARGEST_DOCUMENT, "a document i
 /// The rules of the document, whatever those of the group are. No program with earlier ones has run an application.
 const OF_DOCUMENT: RulesNumber = RulesNumber::new(3).expect("this program knows them");
 
+/// Precedes the version in a snapshot, from version 2 on. It stands in the place of the rules number, and is none.
+const VERSIONED: u8 = 0;
+
 /// An [`Application`] as a node runs it. [`Builder::application`](crate::server::Builder::application) makes one.
 ///
 /// ```
@@ -47,8 +52,7 @@ pub struct Hosted<A> {
     /// Whether the group has both Raft and PBFT.
     is_hybrid: bool,
     rules: RulesNumber,
-    /// The version that the group has.
-    version: u32,
+    vitals: Vitals,
     document: Document<(), Vec<u8>>,
     /// The digest of the document when its values were last merged, and the digest of each.
     merged: (u64, Vec<u64>),
@@ -66,6 +70,30 @@ fn size_of(value: &impl Serialize) -> usize {
     postcard::serialize_with_flavor(value, Size::default()).unwrap_or(usize::MAX)
 }
 
+/// Applies a command by the rules of this version.
+#[inline]
+fn apply_in<A: Application>(
+    state: &mut A,
+    version: u32,
+    at: Position,
+    command: &A::Command,
+) -> A::Response {
+    if version < A::version() {
+        state.apply_former(version, at, command)
+    } else {
+        state.apply(at, command)
+    }
+}
+
+/// Before the raise, the programs of the members have different states.
+#[inline(never)]
+fn hash_of<A: Application>(state: &A, version: u32, budget: usize) -> Option<StateHash> {
+    (version >= A::version() && !A::IS_DETACHED).then(|| match state.digest() {
+        Some(value) => StateHash { budget: None, value },
+        None => StateHash { budget: Some(budget), value: fingerprint::of(state, budget) },
+    })
+}
+
 impl<A: Application> Hosted<A> {
     /// The state with which a group begins.
     pub(crate) fn new(is_hybrid: bool) -> Self {
@@ -76,7 +104,7 @@ impl<A: Application> Hosted<A> {
             state: A::default(),
             is_hybrid,
             rules,
-            version: 1,
+            vitals: Vitals::NEW,
             document,
             merged,
             is_unreadable: Arc::default(),
@@ -90,7 +118,7 @@ impl<A: Application> Hosted<A> {
 
     /// The [version](Application::version) that the group has.
     pub const fn version(&self) -> u32 {
-        self.version
+        self.vitals.version
     }
 
     /// Records that the state contains all values of the document.
@@ -99,11 +127,14 @@ impl<A: Application> Hosted<A> {
         self.merged = (self.document.digest(), values.collect());
     }
 
-    /// Merges the values of the document that the state lacks.
-    fn merge_values(&mut self) {
+    /// Merges the values of the document that the state lacks, up to this version.
+    fn merge_values(&mut self, newest: u32) {
         for value in self.document.all(&()).filter(|it| !self.merged.1.contains(&digest(it))) {
             // Only a forged value is no state, and every replica ignores it.
-            postcard::from_bytes(value).iter().for_each(|other| self.state.merge(other));
+            let (version, bytes) = forms::split(value);
+            if let Some((other, _)) = forms::read(bytes, version).filter(|_| version <= newest) {
+                self.state.merge(&other);
+            }
         }
         self.note_merged();
     }
@@ -114,8 +145,16 @@ impl<A: Application> Hosted<A> {
             return Response::TooLarge;
         }
         let mut state = self.state.clone();
-        let response = state.apply(at, command);
-        let Ok(part) = readable::<A>(&mergeable_part(&state)) else {
+        let Ok(response) = guarded(|| apply_in(&mut state, self.vitals.version, at, command))
+        else {
+            return Response::Panicked;
+        };
+        // The value replaces those of nodes that may have seen a raise, so it needs all their fields.
+        let seen =
+            self.document.all(&()).map(|it| forms::split(it).0).filter(|it| *it <= A::version());
+        let Some(part) =
+            forms::value(&mergeable_part(&state), seen.fold(self.vitals.version, u32::max))
+        else {
             return Response::Unreadable;
         };
         let change = Some(part).filter(|it| it.len() <= LONGEST);
@@ -126,6 +165,61 @@ impl<A: Application> Hosted<A> {
         self.state = state;
         self.note_merged();
         Response::Own(response)
+    }
+
+    /// Whether a lying leader may have forged a critical command: PBFT has not ordered it, and the state has not asked for it.
+    fn may_be_forged(&self, at: Position, command: &A::Command) -> bool {
+        self.is_hybrid
+            && !at.is_certified()
+            && A::class(command) == Class::Critical
+            && self
+                .due()
+                .is_none_or(|(from, due)| at.stamp < from || due != Command::Own(command.clone()))
+    }
+
+    #[inline]
+    fn apply_unguarded(&mut self, at: Position, command: &Command<A>) -> Response<A> {
+        let version = self.vitals.version;
+        if let Some(own) = command.own().filter(|_| at.is_aside()) {
+            return self.apply_alone(at, own);
+        }
+        match command {
+            Command::Own(own) | Command::Received(own, _) => {
+                if self.may_be_forged(at, own) {
+                    return Response::NotCertified;
+                }
+                self.reach(at);
+                let response = apply_in(&mut self.state, version, at, own);
+                self.vitals.trail.add(&response);
+                return Response::Own(response);
+            }
+            Command::Merge(part) => {
+                self.reach(at);
+                // The leader asks again for a part that the document does not take.
+                let _ = self.document.join(part);
+                // A liar can make a part that leaves the digest of the document as it is.
+                self.merge_values(version);
+            }
+            Command::RaiseRules(to) => self.rules = self.rules.max(*to),
+            Command::RaiseVersion(rules, to) => {
+                self.reach(at);
+                (self.rules, self.vitals.version) = (self.rules.max(*rules), version.max(*to));
+                if *to > version
+                    && let Some(stored) = forms::as_stored(&self.state, version)
+                {
+                    self.state = stored;
+                }
+            }
+        }
+        Response::Done
+    }
+
+    /// The state is about to change.
+    #[inline]
+    fn reach(&mut self, at: Position) {
+        self.vitals
+            .trail
+            .reach(at.entry.index, |budget| hash_of(&self.state, self.vitals.version, budget));
     }
 }
 
@@ -143,28 +237,33 @@ impl<A: Application> StateMachine for Hosted<A> {
     const IS_DETACHED: bool = A::IS_DETACHED;
 
     fn apply(&mut self, at: Position, command: &Command<A>) -> Response<A> {
+        if self.has_failed() {
+            return Response::Panicked;
+        }
+        guarded(|| self.apply_unguarded(at, command)).unwrap_or_else(|message| {
+            self.vitals.panic = Some(Panicked(at.entry.index, message)).filter(|_| !at.is_aside());
+            Response::Panicked
+        })
+    }
+
+    fn has_failed(&self) -> bool {
+        self.vitals.panic.is_some()
+    }
+
+    fn due(&self) -> Option<(Stamp, Command<A>)> {
+        let (from, command) = (!self.has_failed()).then(|| self.state.due())??;
+        (A::version_needed_by(&command) <= self.vitals.version)
+            .then_some((from, Command::Own(command)))
+    }
+
+    fn group_version(&self) -> u32 {
+        self.vitals.version
+    }
+
+    fn command_version(command: &Command<A>) -> u32 {
         match command {
-            Command::Own(own) | Command::Received(own, _) => {
-                if at.is_aside() {
-                    self.apply_alone(at, own)
-                } else if self.is_hybrid && !at.is_certified() && A::class(own) == Class::Critical {
-                    // A lying leader can forge any command that PBFT has not ordered.
-                    Response::NotCertified
-                } else {
-                    Response::Own(self.state.apply(at, own))
-                }
-            }
-            Command::Merge(part) => {
-                // The leader asks again for a part that the document does not take.
-                let _ = self.document.join(part);
-                // A liar can make a part that leaves the digest of the document as it is.
-                self.merge_values();
-                Response::Done
-            }
-            Command::RaiseRules(to) => {
-                self.rules = self.rules.max(*to);
-                Response::Done
-            }
+            Command::RaiseVersion(_, to) => *to,
+            _ => command.own().map_or(1, A::version_needed_by),
         }
     }
 
@@ -189,20 +288,35 @@ impl<A: Application> StateMachine for Hosted<A> {
     }
 
     fn rules_raised_by(command: &Command<A>) -> Option<RulesNumber> {
-        if let Command::RaiseRules(to) = command { Some(*to) } else { None }
+        match command {
+            Command::RaiseRules(to) | Command::RaiseVersion(to, _) => Some(*to),
+            _ => None,
+        }
     }
 
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        if self.has_failed() {
+            return Err(NoRoom);
+        }
         self.document.encode(sink)?;
+        if self.vitals.version > 1 {
+            (VERSIONED, self.vitals.version).encode(sink)?;
+        }
+        self.rules.encode(sink)?;
         // The log is dropped for a snapshot, so one that cannot be restored would lose the state.
-        let bytes = readable::<(RulesNumber, A)>(&(self.rules, &self.state));
-        self.is_unreadable.store(bytes.is_err(), Ordering::Relaxed);
-        sink.put(&bytes.map_err(|_| NoRoom)?)
+        let bytes = forms::write(&self.state, self.vitals.version);
+        self.is_unreadable.store(bytes.is_none(), Ordering::Relaxed);
+        sink.put(&bytes.ok_or(NoRoom)?)
     }
 
-    fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
-        let (document, Serde((rules, state))) = decode_all(bytes)?;
+    fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
+        let document = Codec::decode(&mut bytes)?;
+        let version =
+            if bytes.first() == Some(&VERSIONED) { <(u8, u32)>::decode(&mut bytes)?.1 } else { 1 };
+        let rules = Codec::decode(&mut bytes)?;
+        let Some((state, true)) = forms::read(bytes, version) else { return Err(Malformed) };
         (self.document, self.rules, self.state) = (document, rules, state);
+        self.vitals = Vitals::loaded(version);
         self.note_merged();
         Ok(())
     }
@@ -222,7 +336,7 @@ impl<A: Application> Mergeable for Hosted<A> {
 
     fn document_changed(&mut self) {
         if self.merged.0 != self.document.digest() {
-            self.merge_values();
+            self.merge_values(u32::MAX);
         }
     }
 
@@ -241,6 +355,23 @@ impl<A: Application> Service for Hosted<A> {
 
     const KIND: &'static str = A::KIND;
     const WRAPPING: usize = 1;
+    const IS_APPLICATION: bool = true;
+
+    fn program_version() -> u32 {
+        A::version().max(1)
+    }
+
+    fn raise_version(rules: RulesNumber, to: u32) -> Option<Command<A>> {
+        Some(Command::RaiseVersion(rules, to))
+    }
+
+    fn vitals(&self) -> Option<&Vitals> {
+        (!A::IS_DETACHED).then_some(&self.vitals)
+    }
+
+    fn state_hash(&self, budget: usize) -> Option<StateHash> {
+        guarded(|| hash_of(&self.state, self.vitals.version, budget)).ok()?
+    }
 
     fn answer(&self, query: &A::Query) -> A::Answer {
         self.state.answer(query)
@@ -266,8 +397,8 @@ impl<A: Application> Service for Hosted<A> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use quorate::codec::decode_all;
     use quorate::crdt::Actor;
-    use quorate::hlc::Stamp;
     use quorate::id::{EntryId, Slot, Term};
     use serde::Deserialize;
 

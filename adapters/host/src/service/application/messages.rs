@@ -27,6 +27,8 @@ pub enum Command<A: Application> {
     /// The application's own, with the bytes in which it has arrived. It travels and is stored as an `Own` with these bytes.
     #[non_exhaustive]
     Received(A::Command, Box<[u8]>),
+    /// Raises the rules number and the version.
+    RaiseVersion(RulesNumber, u32),
 }
 
 impl<A: Application> Command<A> {
@@ -34,7 +36,7 @@ impl<A: Application> Command<A> {
     pub(crate) const fn own(&self) -> Option<&A::Command> {
         match self {
             Self::Own(own) | Self::Received(own, _) => Some(own),
-            Self::Merge(_) | Self::RaiseRules(_) => None,
+            Self::Merge(_) | Self::RaiseRules(_) | Self::RaiseVersion(..) => None,
         }
     }
 }
@@ -57,6 +59,7 @@ enum Form<C, D> {
     Own(C),
     Merge(D),
     RaiseRules(RulesNumber),
+    RaiseVersion(RulesNumber, u32),
 }
 
 impl<A: Application> Serialize for Command<A> {
@@ -68,6 +71,7 @@ impl<A: Application> Serialize for Command<A> {
             Self::Own(own) | Self::Received(own, _) => Form::Own(own),
             Self::Merge(part) => Form::Merge(part),
             Self::RaiseRules(number) => Form::RaiseRules(*number),
+            Self::RaiseVersion(rules, to) => Form::RaiseVersion(*rules, *to),
         };
         form.serialize(to)
     }
@@ -80,6 +84,11 @@ impl<'de, A: Application> Deserialize<'de> for Command<A> {
             Form::Own(Received(own, Some(bytes))) => Self::Received(own, bytes.into()),
             Form::Merge(part) => Self::Merge(part),
             Form::RaiseRules(number) => Self::RaiseRules(number),
+            // So no program applies the following entries by the wrong rules.
+            Form::RaiseVersion(_, to) if to > A::version() => {
+                return Err(serde::de::Error::custom("the version is that of a newer program"));
+            }
+            Form::RaiseVersion(rules, to) => Self::RaiseVersion(rules, to),
         })
     }
 }
@@ -102,6 +111,8 @@ pub enum Response<A: Application> {
     Unreadable,
     /// The application has applied the command, and serde cannot decode its response.
     Lost,
+    /// A node without a quorum has applied the command to a copy of its state, and has dropped that after a panic.
+    Panicked,
 }
 
 /// Sessions keep responses, so one that cannot be decoded would spoil a snapshot or a database.
@@ -116,6 +127,7 @@ impl<A: Application> Serialize for Response<A> {
             Self::TooLarge => (3, "TooLarge"),
             Self::Unreadable => (4, "Unreadable"),
             Self::Own(_) | Self::Lost => (5, "Lost"),
+            Self::Panicked => (6, "Panicked"),
         };
         to.serialize_unit_variant("Response", index, name)
     }
@@ -130,6 +142,7 @@ impl<A: Application> Response<A> {
         match self {
             Self::Own(response) => Ok(response),
             Self::Lost => Err(RESPONSE_LOST.to_owned()),
+            Self::Panicked => Err("the application has panicked at a node without a quorum; correct its `apply`".to_owned()),
             Self::Done => Err("a node has answered another command".to_owned()),
             Self::NotCertified => Err(
                 "the command is critical, and has arrived as a normal one; send it signed, with the key of a client".to_owned(),
@@ -151,6 +164,7 @@ impl<A: Application> fmt::Debug for Command<A> {
             Self::Own(command) | Self::Received(command, _) => command.fmt(f),
             Self::Merge(_) => f.write_str("Merge"),
             Self::RaiseRules(to) => write!(f, "RaiseRules({})", to.number()),
+            Self::RaiseVersion(_, to) => write!(f, "RaiseVersion({to})"),
         }
     }
 }
@@ -164,6 +178,7 @@ impl<A: Application> fmt::Debug for Response<A> {
             Self::TooLarge => f.write_str("TooLarge"),
             Self::Unreadable => f.write_str("Unreadable"),
             Self::Lost => f.write_str("Lost"),
+            Self::Panicked => f.write_str("Panicked"),
         }
     }
 }

@@ -5,6 +5,7 @@
 
 mod fields;
 mod former;
+mod forms;
 mod hosted;
 pub mod laws;
 mod messages;

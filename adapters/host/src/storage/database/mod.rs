@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `p` | in postcard: the incarnation of the data folder, and the identity and the timestamp of the last applied entry |
 //! | `s` and a client's number in 8 bytes, big-endian | its session |
+//! | `v` | the version in 4 bytes, little-endian, from version 2 on |
 //!
 //! An export is a stream of [blocks]. It has a `Head`, and then what the database writes. A file of entries has lists of `Kept`.
 
@@ -14,6 +15,7 @@ pub(crate) mod spool;
 
 use crate::service::application::{Command, Response};
 use crate::service::database::{Commit, Database, Error, OnDisk};
+use crate::service::vitals::{Panicked, StateHash, Vitals, guarded};
 use crate::sorted::SortedSet;
 use crate::storage::platform::Platform;
 use crate::storage::store::OpenError;
@@ -32,6 +34,9 @@ use std::path::Path;
 pub(crate) const FOLDER: &str = "database";
 const POSITION: &[u8] = b"p";
 const SESSION: &[u8] = b"s";
+const VERSION: &[u8] = b"v";
+/// In a head, the session of this client is the version. Earlier programs cannot decode it, and so refuse the export.
+const VERSIONED: ClientId = ClientId::new(u64::from_be_bytes(*b"quorvers"));
 
 /// The name of the subfolders of a cluster's replica, which the node has since this epoch of its group's placement.
 pub(crate) fn subfolder(group: GroupId, since: u64) -> String {
@@ -74,6 +79,51 @@ pub(crate) struct Worker<D: Database> {
     owner: u64,
     at: Position,
     durable: Index,
+    pub(crate) vitals: Vitals,
+}
+
+/// The version in these bytes, if this program has it.
+fn version_in<D: Database>(bytes: [u8; 4]) -> Result<u32, String> {
+    match (u32::from_le_bytes(bytes), D::version()) {
+        (has, known) if has <= known => Ok(has),
+        (has, known) => Err(format!(
+            "it has version {has} of the application, and this program has version {known}; start the newer program"
+        )),
+    }
+}
+
+fn hash_of<D: Database>(
+    transaction: &mut D::Transaction,
+    version: u32,
+) -> Result<Option<StateHash>, Error> {
+    let value = if version < D::version() { None } else { D::digest(transaction)? };
+    Ok(value.map(|value| StateHash { budget: None, value }))
+}
+
+/// Applies a command by the rules of the version that the group has.
+fn apply<D: Database>(
+    transaction: &mut D::Transaction,
+    vitals: &mut Vitals,
+    at: Position,
+    command: &Command<OnDisk<D>>,
+) -> Result<Response<OnDisk<D>>, Error> {
+    let (version, mut hashed) = (vitals.version, Ok(()));
+    vitals.trail.reach(at.entry.index, |_| {
+        hash_of::<D>(transaction, version).map_err(|it| hashed = Err(it)).ok()?
+    });
+    hashed?;
+    if let Command::RaiseVersion(_, to) = *command {
+        (version..to).try_for_each(|it| D::upgrade(transaction, it + 1))?;
+        vitals.version = version.max(to);
+    }
+    let Some(own) = command.own() else { return Ok(Response::Done) };
+    let response = if version < D::version() {
+        D::apply_former(transaction, version, at, own)?
+    } else {
+        D::apply(transaction, at, own)?
+    };
+    vitals.trail.add(&response);
+    Ok(Response::Own(response))
 }
 
 fn key_of(client: ClientId) -> Vec<u8> {
@@ -111,7 +161,7 @@ impl<D: Database> Worker<D> {
 
     /// Reads the notes, and writes nothing.
     pub(crate) fn read(mut database: D, most_sessions: usize) -> Result<Self, Error> {
-        let mut owner = 0;
+        let (mut owner, mut version) = (0, 1);
         let (mut sessions, mut at) =
             (Sessions::new(most_sessions), Position { entry: EntryId::ZERO, stamp: Stamp::ZERO });
         let unknown = || "its notes are damaged, or the type of its responses has changed; start the program that wrote it";
@@ -120,6 +170,8 @@ impl<D: Database> Worker<D> {
                 let (of, entry, stamp): (u64, _, _) =
                     postcard::from_bytes(&value).map_err(|_| unknown())?;
                 (owner, at) = (of, Position { entry, stamp });
+            } else if key == VERSION {
+                version = version_in::<D>(value.try_into().map_err(|_| unknown())?)?;
             } else {
                 let client = key
                     .strip_prefix(SESSION)
@@ -130,7 +182,12 @@ impl<D: Database> Worker<D> {
                     .map_err(|_| unknown())?;
             }
         }
-        Ok(Self { database, sessions, most_sessions, owner, at, durable: Index::ZERO })
+        let vitals = if at.stamp == Stamp::ZERO && version == 1 {
+            Vitals::NEW
+        } else {
+            Vitals::loaded(version)
+        };
+        Ok(Self { database, sessions, most_sessions, owner, at, durable: Index::ZERO, vitals })
     }
 
     /// The last applied entry, and the last durable one.
@@ -155,11 +212,9 @@ impl<D: Database> Worker<D> {
                 );
             }
             let at = Position { entry, stamp };
-            let clients = self.sessions.apply(at, &body, |command| match command {
-                Command::Own(own) | Command::Received(own, _) => {
-                    D::apply(&mut transaction, at, own).map(Response::Own)
-                }
-                Command::Merge(_) | Command::RaiseRules(_) => Ok(Response::Done),
+            let clients = self.sessions.apply(at, &body, |command| {
+                guarded(|| apply::<D>(&mut transaction, &mut self.vitals, at, command))
+                    .map_err(|it| Panicked(entry.index, it))?
             })?;
             changed.extend(clients.into_iter().flatten());
             self.at = at;
@@ -168,7 +223,17 @@ impl<D: Database> Worker<D> {
                 answer(entry.index, self.sessions.outcome(client, sequence));
             }
         }
+        self.vitals.trail.last.state = hash_of::<D>(&mut transaction, self.vitals.version)?;
         self.commit(transaction, changed, is_durable)
+    }
+
+    /// As [`Database::due`], if the group has the version of that command.
+    pub(crate) fn due(&mut self) -> Result<Option<(Stamp, D::Command)>, Error> {
+        Ok(self.database.due()?.filter(|it| D::version_needed_by(&it.1) <= self.vitals.version))
+    }
+
+    fn stored_version(&self) -> Option<Vec<u8>> {
+        (self.vitals.version > 1).then(|| self.vitals.version.to_le_bytes().to_vec())
     }
 
     fn session(&self, client: ClientId) -> Result<Option<Vec<u8>>, Error> {
@@ -189,6 +254,13 @@ impl<D: Database> Worker<D> {
         let position = postcard::to_stdvec(&(self.owner, self.at.entry, self.at.stamp))?;
         let mut commit =
             Commit { notes: vec![(POSITION.to_vec(), position)], removed: Vec::new(), is_durable };
+        match self.stored_version() {
+            Some(version) => commit.notes.push((VERSION.to_vec(), version)),
+            // A restore may replace a newer state.
+            None => {
+                commit.removed.extend((is_durable && D::version() > 1).then(|| VERSION.to_vec()))
+            }
+        }
         for client in changed {
             match self.session(client)? {
                 Some(session) => commit.notes.push((key_of(client), session)),
@@ -207,7 +279,9 @@ impl<D: Database> Worker<D> {
     /// The head for an export of the present view.
     pub(crate) fn head(&self) -> Result<Head, Error> {
         let session = |client| Ok((client, self.session(client)?.unwrap_or_default()));
-        let sessions = self.sessions.clients().map(session).collect::<Result<_, Error>>()?;
+        let version = self.stored_version().map(|it| Ok((VERSIONED, it)));
+        let sessions =
+            self.sessions.clients().map(session).chain(version).collect::<Result<_, Error>>()?;
         Ok(Head { kind: D::KIND.to_owned(), last: self.at.entry, stamp: self.at.stamp, sessions })
     }
 
@@ -218,26 +292,36 @@ impl<D: Database> Worker<D> {
         from: &mut Reader<impl Read>,
     ) -> Result<(), NotInstalled> {
         let mut sessions = Sessions::new(self.most_sessions);
-        if head.sessions.len() > self.most_sessions {
+        let (listed, version) = match &head.sessions[..] {
+            [listed @ .., (VERSIONED, it)] if it.len() == 4 => {
+                (listed, version_in::<D>([it[0], it[1], it[2], it[3]]).map_err(NotInstalled::File)?)
+            }
+            all => (all, 1),
+        };
+        if listed.len() > self.most_sessions {
             let why = "it has more client sessions than a group of a cluster may have, so only a single group can take it";
             return Err(NotInstalled::File(why.to_owned()));
         }
-        if head.kind != D::KIND
-            || head.sessions.iter().any(|it| sessions.restore(it.0, &it.1).is_err())
-        {
+        if head.kind != D::KIND || listed.iter().any(|it| sessions.restore(it.0, &it.1).is_err()) {
             return Err(NotInstalled::File(format!(
                 "a program with other types has written it, for {:?}",
                 head.kind
             )));
         }
         let mut transaction = self.database.begin().map_err(NotInstalled::Database)?;
-        let imported = D::import(&mut transaction, from).and_then(|()| Ok(from.finish()?));
+        let imported = if version < D::version() {
+            D::import_former(&mut transaction, version, from)
+        } else {
+            D::import(&mut transaction, from)
+        };
+        let imported = imported.and_then(|()| Ok(from.finish()?));
         if let Some(why) = from.failure() {
             return Err(NotInstalled::File(why.to_owned()));
         }
         imported.map_err(NotInstalled::Database)?;
         let changed = self.sessions.clients().chain(sessions.clients()).collect();
         (self.sessions, self.at) = (sessions, Position { entry: head.last, stamp: head.stamp });
+        self.vitals = Vitals::loaded(version);
         self.commit(transaction, changed, true).map_err(NotInstalled::Database)
     }
 

@@ -43,6 +43,8 @@ impl<S: Service> Driver<S> {
                             Some((Topic::Map, it)) => self.hear_map(from, it, io),
                             Some((Topic::Leftover, it)) => self.hear_leftover(from, it, io),
                             Some((Topic::Gossip, it)) => self.hear_gossip(from, it),
+                            Some((Topic::Version, it)) => _ = self.hear_about_version(from, it),
+                            Some((Topic::Trail, it)) => _ = self.hear_trail(from, it, io),
                             None => self.hear_rules(from, &message.chunk),
                         },
                         Item::Group(group, message) => {
@@ -108,6 +110,21 @@ impl<S: Service> Driver<S> {
         }
     }
 
+    /// As [`Unread::drops`](crate::group::raft_member::Unread::drops).
+    fn cannot_read(&mut self, group: GroupId, it: &Arrived<S>, io: &mut impl Io) -> bool {
+        let (all, mut line) = (&mut self.applications.unread, None);
+        if !it.message.is_unreadable() && !all.contains_key(&group) {
+            return false;
+        }
+        let drops = self.node.group(group).is_none_or(|replica| {
+            all.entry(group)
+                .or_default()
+                .drops(self.now.mono, &it.message, replica.raft(), |it| line = Some(it))
+        });
+        self.log_about(group, line, io);
+        drops
+    }
+
     /// `is_current` if the message has the [epoch](super::Group::epoch) of its group. Then the slots of the replica tell who is a member.
     pub(in crate::group::cluster) fn receive(
         &mut self,
@@ -122,7 +139,9 @@ impl<S: Service> Driver<S> {
             epoch,
             message: MemberMessage { header, ref entries, ref chunk },
         } = arrived;
-        if !is_current && !self.admits(group, from, epoch) {
+        if (!is_current && !self.admits(group, from, epoch))
+            || (S::IS_APPLICATION && self.cannot_read(group, arrived, io))
+        {
             return self.step(sign_of_life(from, incarnation), io);
         }
         if matches!(header.message, Message::Campaign { .. }) {

@@ -16,6 +16,7 @@ mod output;
 
 use super::Io;
 use super::alone::DegradedGroups;
+use super::application::Applications;
 use super::clients::reply;
 use super::clocks::Clocks;
 use super::databases::Databases;
@@ -92,6 +93,8 @@ pub(super) struct Group<S: Service> {
     pub(super) proposed_at: Instant,
     /// Whether the last leader has asked it to campaign.
     was_asked: bool,
+    /// Whether its application has applied entries since it has sent its trail.
+    pub(super) has_changed: bool,
     /// Since when it knows of no leader, if it has known of one since the start.
     pub(super) lost_at: Option<Instant>,
     /// When it has last applied an entry.
@@ -113,6 +116,7 @@ impl<S: Service> Group<S> {
             proposal: None,
             proposed_at: Instant::ORIGIN,
             was_asked: false,
+            has_changed: false,
             lost_at: None,
             applied_at: None,
             quiet_until: Instant::ORIGIN,
@@ -149,6 +153,7 @@ pub struct Driver<S: Service> {
     /// Set once the node was asked to stop: until when it waits for others to lead.
     pub(super) leaving: Option<Instant>,
     pub(super) raising: Raising,
+    pub(super) applications: Applications,
     /// Set while the data folder is a copy.
     pub(crate) floors: Option<Floors>,
     /// The nodes that have started with a copy of their data folder, each with that start.
@@ -210,6 +215,7 @@ impl<S: Service> Driver<S> {
             change_at: Instant::ORIGIN,
             silent: SortedSet::new(),
             leaving: None,
+            applications: Applications::new(raising.start.0, raising.start.1, S::program_version()),
             raising,
             floors: None,
             copies: SortedMap::new(),
@@ -246,6 +252,7 @@ impl<S: Service> Driver<S> {
             self.leaving,
             change_at,
             self.raising.deadline(),
+            self.applications.deadline(),
             floors,
             self.spreading.deadline(),
             self.planner.deadline(),
@@ -286,6 +293,9 @@ impl<S: Service> Driver<S> {
         self.follow_floors(io);
         self.change_members(io);
         self.follow_rules(io);
+        if S::IS_APPLICATION {
+            self.follow_applications();
+        }
         self.clocks
             .follow(now, &mut self.frames)
             .into_iter()

@@ -20,7 +20,7 @@ use quorate::id::{GroupId, Members};
 use quorate::membership::detector::{self, Verdict};
 use quorate::node::{Input, Output};
 use quorate::raft::Write;
-use quorate::{Machine as _, Refused, replica};
+use quorate::{Machine as _, Refused, StateMachine as _, replica};
 
 impl<S: Service> Driver<S> {
     /// Takes a step for which no client waits. A refusal changes nothing.
@@ -92,6 +92,9 @@ impl<S: Service> Driver<S> {
             }
             replica::Output::Applied { .. } => {
                 it.applied_at = Some(now);
+                if S::IS_APPLICATION && !std::mem::replace(&mut it.has_changed, true) {
+                    self.note_change(group);
+                }
                 self.directory_changed |= group == DIRECTORY;
                 self.alone.stir(group);
                 if group != DIRECTORY {
@@ -115,7 +118,12 @@ impl<S: Service> Driver<S> {
             replica::Output::Following { leader } => {
                 it.holds_back = it.holds_back.filter(|_| leader.is_none());
                 it.lost_at = leader.is_none().then(|| it.lost_at.unwrap_or(now));
-                if let Some(why) = replica.raft().stopped() {
+                let stopped = replica.raft().stopped();
+                if replica.state().has_failed() {
+                    self.stop_after_panic(group, io);
+                } else if let Some(why) =
+                    stopped.filter(|_| self.vitals(group).is_none_or(|it| it.panic.is_none()))
+                {
                     let line = format!(
                         "group {group} has stopped on this node: {why:?}; the others go on"
                     );

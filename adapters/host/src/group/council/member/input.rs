@@ -3,7 +3,7 @@
 use super::effects::decoded;
 use super::{Effect, Member, QUESTION, RULES};
 use crate::group::council::wire::{Heard, Packet, Payload, Refusal, Understood};
-use crate::group::council::{Answered, Asked, status};
+use crate::group::council::{Asked, Said, status};
 use crate::service::Service;
 use crate::signing::Reply;
 use quorate::__private::council::{self as core, CheckedRequest, Part};
@@ -132,6 +132,14 @@ impl<S: Service> Member<S> {
         let is_stale =
             matches!(postcard::from_bytes(&signed.command), Ok(Asked::<(), ()>::StaleRead(())));
         if !is_stale && !signed.command.is_empty() {
+            let is_early = self
+                .council()
+                .state()
+                .vitals()
+                .is_some_and(|it| it.is_new() && self.expected_version() > it.version);
+            if is_early && signed.client != quorate::rules::RAISER {
+                return; // Its client sends it again.
+            }
             return self.core.on_request(
                 now,
                 from,
@@ -142,10 +150,8 @@ impl<S: Service> Member<S> {
         let (council, replies, to) = (self.core.council(), &mut self.host.replies, (&signed, name));
         effects.extend(match query {
             _ if self.core.others().contains(from) => None,
-            Some(_) if !council.is_sound() => None,
-            Some(it) => replies.at_once(now, council, to, || {
-                Answered::<S::Response, _>::Read(council.state().answer(&it))
-            }),
+            Some(_) if !council.is_sound() || council.state().has_failed() => None,
+            Some(it) => replies.at_once(now, council, to, || Said::to(council.state(), &it)),
             None => replies.at_once(now, council, to, || Refusal {
                 last: self.core.last_number(signed.client),
                 is_void: false,

@@ -1,5 +1,6 @@
 //! The core's [`CouncilMember`] with our keys, packets and records.
 
+mod application;
 mod effects;
 mod health;
 mod input;
@@ -14,6 +15,8 @@ pub(crate) use seen::Seen;
 
 use super::wire::{MOST_PAYLOAD, Packet};
 use crate::group::agreement::Agreement;
+use crate::group::comparison::Comparison;
+use crate::logging::Line;
 use crate::observer::Durations;
 use crate::service::Service;
 use crate::service::rules::Policy;
@@ -80,6 +83,8 @@ pub struct Member<S: Service> {
     /// The members that were proved to lie before this start.
     convicted: Members,
     agreement: Agreement,
+    pub(crate) comparison: Comparison,
+    mismatches: Vec<Line>,
     health: health::Health,
     /// How long writes take.
     syncs: Arc<Durations>,
@@ -109,7 +114,9 @@ impl<S: Service> Member<S> {
             joining: is_log_empty.then(Newcomer::new),
             has_lost_disk: false,
             convicted: Members::NONE,
-            agreement: Agreement::new(me, Policy::default()),
+            agreement: Agreement::new(me, Policy::default()).of_version(S::program_version()),
+            comparison: Comparison::default(),
+            mismatches: Vec::new(),
             health: health::Health::default(),
             syncs,
         }

@@ -2,7 +2,7 @@
 
 use super::Effect;
 use crate::group::council::wire::MOST_PAYLOAD;
-use crate::group::council::{Answered, Asked};
+use crate::group::council::{Asked, Said};
 use crate::service::Service;
 use crate::signing::{Reply, Request, Signer, Unsigned, shared};
 use crate::sorted::{SortedMap, SortedSet};
@@ -62,15 +62,15 @@ impl Replies {
     ) -> Option<()> {
         let last = council.answer(client)?;
         let (sequence, at) = (last.sequence, last.at);
-        let answer: Answered<S::Response, S::Answer> = match &last.response {
-            Some(response) => Answered::Done(response.clone()),
+        let answer: Said<S::Response, S::Answer> = match &last.response {
+            Some(response) => Said::Done(response.clone()),
             None => {
                 // A read is answered once, from the state at its position. Later requests for it repeat that
                 // reply.
                 let is_it = |it: &&Request| it.client == client && it.sequence == sequence;
                 let asked = postcard::from_bytes(&self.current.iter().find(is_it)?.command);
                 let Ok(Asked::<S::Command, S::Query>::Read(query)) = asked else { return None };
-                Answered::Read(council.state().answer(&query))
+                Said::to(council.state(), &query)
             }
         };
         // A client of the first release decodes the answer and ignores the name.

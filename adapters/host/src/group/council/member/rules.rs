@@ -8,12 +8,11 @@ use crate::group::agreement::{Agreement, Group, Message, Standing};
 use crate::group::council::Asked;
 use crate::group::council::wire::{Packet, read};
 use crate::service::Service;
-use crate::service::rules::Policy;
+use crate::service::rules::{Edition, Policy};
 use crate::signing::{Request, Signature};
 use quorate::Event;
 use quorate::id::{Digest, Members, Slot};
 use quorate::quorum;
-use quorate::rules::RulesNumber;
 use quorate::time::Now;
 use std::sync::Arc;
 
@@ -25,26 +24,42 @@ fn send(to: Members, message: Message) -> Effect {
 }
 
 /// The sequence number and the command of the request that raises the number.
-fn raise<S: Service>(to: RulesNumber) -> Option<(u64, Vec<u8>)> {
-    Some((to.number().into(), Asked::<_, ()>::Command(S::raise_rules(to)?).to_bytes()?))
+fn raise<S: Service>(to: Edition) -> Option<(u64, Vec<u8>)> {
+    Some((to.sequence(), Asked::<_, ()>::Command(to.command::<S>()?).to_bytes()?))
 }
 
 impl<S: Service> Member<S> {
     /// The same member, with this policy for the rules number.
     #[must_use]
     pub fn with_rules_policy(mut self, policy: Policy) -> Self {
-        self.agreement = Agreement::new(self.me, policy);
+        self.agreement = Agreement::new(self.me, policy).of_version(S::program_version());
         self
     }
 
+    /// The same member, for the directory of a cluster whose other groups have an application of this version.
+    pub(crate) fn of_version(self, version: u32) -> Self {
+        Self { agreement: self.agreement.of_version(version), ..self }
+    }
+
+    /// The version that the council has, or the next one if it is about to rise.
+    pub(crate) fn expected_version(&self) -> u32 {
+        let version = self.core.council().state().group_version();
+        version.saturating_add(self.agreement.expects_more_than(version).into())
+    }
+
+    fn edition(&self) -> Option<Edition> {
+        let state = self.core.council().state();
+        state.rules_number().map(|_| Edition::of(state))
+    }
+
     /// As [`Agreement::allow`].
-    pub(crate) fn raise_rules_up_to(&mut self, most: RulesNumber) {
+    pub(crate) fn raise_rules_up_to(&mut self, most: Edition) {
         self.agreement.allow(most);
     }
 
     /// The rules number for operators. `None` if the state has none.
     pub(crate) fn rules(&self) -> Option<Standing> {
-        self.core.council().state().rules_number().map(|it| self.agreement.standing(it))
+        self.edition().map(|it| self.agreement.standing(it))
     }
 
     /// Handles another member's message about the rules number.
@@ -55,7 +70,9 @@ impl<S: Service> Member<S> {
         bytes: &[u8],
         effects: &mut Vec<Effect>,
     ) {
-        let Some(message) = Message::from_bytes(bytes) else { return };
+        let Some(message) = Message::from_bytes(bytes) else {
+            return self.hear_trail(now.mono, from, bytes);
+        };
         let is_valid = |to, signature: Option<Signature>| {
             raise::<S>(to).zip(signature).is_some_and(|((sequence, command), signature)| {
                 self.host.verifier.decree(sequence, &command, (from, signature)).is_ok()
@@ -68,8 +85,9 @@ impl<S: Service> Member<S> {
 
     /// Asks and decrees when that is due, and submits the request once enough members have decreed.
     pub(super) fn follow_rules(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        let rules = self.core.council().state().rules_number();
-        let Some(rules) = rules.filter(|it| !self.agreement.is_settled(*it)) else { return };
+        let Some(rules) = self.edition().filter(|it| !self.agreement.is_settled(*it)) else {
+            return;
+        };
         let config = self.core.council().pbft().config();
         let (members, timeout) = (config.members, config.timeout);
         let (others, quorum) = (members.without(self.me), quorum::correct(members.len()));

@@ -5,10 +5,11 @@ use super::{Effect, HybridMember};
 use crate::group::council::{self, Heard};
 use crate::group::hybrid::chunks::{self, Message};
 use crate::group::hybrid::core::GroupHolder;
-use crate::group::hybrid::rules::Rules;
+use crate::group::hybrid::rules::{Rules, is_critical};
 use crate::group::raft::driver;
 use crate::group::raft::member::Host;
 use crate::service::Service;
+use crate::wire::frame::{Kind, body_of};
 use crate::wire::protocol::MemberMessage;
 use quorate::__private::wiring::{Next, Place, Wiring};
 use quorate::codec::Codec;
@@ -39,6 +40,12 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
                     self.reads.push(now.mono, request);
                 }
                 return self.go_on(now, Vec::new(), effects);
+            }
+            // Its client sends it again.
+            Heard::Request(it)
+                if self.node.driver.awaits_first_version() && is_critical(&it.request.work) =>
+            {
+                return;
             }
             other => other,
         };
@@ -78,7 +85,10 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         match packet {
             Packet::Council(_) => {}
             Packet::Log(frame) => {
-                let message = MemberMessage::of_frame(&frame, self.group).ok()?;
+                let message = MemberMessage::of_frame(&frame, self.group).ok().or_else(|| {
+                    let body = body_of(&frame, Kind::Member, self.group).ok()?;
+                    MemberMessage::unreadable(body).filter(|_| S::IS_APPLICATION)
+                })?;
                 return Some(driver::Event::Member(from, message));
             }
             Packet::Fetch(request) => {

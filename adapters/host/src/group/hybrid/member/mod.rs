@@ -23,6 +23,7 @@ use crate::group::raft::member as raft;
 use crate::group::raft::member::{Host, Inbox};
 use crate::group::{Stopped, earlier};
 use crate::service::Service;
+use crate::service::rules::Edition;
 use crate::signing::{Accusation, LogHash, Reply, Signer, Verifier};
 use crate::sorted::SortedMap;
 use crate::storage::council::Done;
@@ -32,7 +33,6 @@ use quorate::codec::Codec;
 use quorate::group::{Decree, Group, Input, client_of};
 use quorate::hlc::Stamp;
 use quorate::id::{ClientId, GroupId, Index, Members, Slot};
-use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Now, Span};
 use quorate::{Event, pbft};
 use std::sync::Arc;
@@ -234,10 +234,10 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
     pub(crate) fn raise_rules(
         &mut self,
         now: Now,
-        to: RulesNumber,
+        to: Edition,
         effects: &mut Vec<Effect<S::Command>>,
     ) {
-        if self.council.rules().is_some_and(|it| it.known < to) {
+        if self.council.rules().is_some_and(|it| to.exceeds(it.known)) {
             let mut all = Vec::new();
             self.council.raise_rules_up_to(to);
             self.council.tick(self.clock.at(now), &mut all);
@@ -355,6 +355,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         }
         self.wiring.settle(now.mono, self.group().mode());
         self.answer_accepted(effects);
+        if !self.is_among_many {
+            self.node.driver.expected_version = self.council.expected_version();
+        }
         effects.extend(self.release_signature());
         let (council, pbft) = (self.council.council(), self.council.council().pbft());
         let view = CouncilView {

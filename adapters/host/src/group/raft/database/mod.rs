@@ -1,6 +1,7 @@
 //! The [`Database`] of a [detached](quorate::replica::detached) replica. Jobs apply commands, answer queries and move states, so none of
 //! that stops the event loop. A [single group](single) has one, and a cluster one for each group.
 
+mod due;
 mod reads;
 mod receiver;
 mod sender;
@@ -17,6 +18,7 @@ use crate::logging::{Level, Line};
 use crate::service::Service;
 use crate::service::application::{Command, Hosted, Response};
 use crate::service::database::{Database, Error, OnDisk};
+use crate::service::vitals::Vitals;
 use crate::storage::backup::transfer::{Part, frame_of};
 use crate::storage::database::Worker;
 use crate::storage::database::spool::{Progress, Spool};
@@ -28,7 +30,7 @@ use quorate::id::{EntryId, GroupId, Index, Slot};
 use quorate::raft::Raft;
 use quorate::replica::detached::{Backlog, Output, committed};
 use quorate::replica::{self, Replica};
-use quorate::time::{Instant, Span};
+use quorate::time::{Instant, Now, Span};
 use reads::{Answers, Reads};
 use receiver::Receiver;
 use sender::{Asker, Sender};
@@ -74,6 +76,8 @@ pub(crate) struct Log<'a, C> {
     lacks: bool,
     /// Whether it may ask for them at present.
     pub(crate) may_fetch: bool,
+    /// What the wall clock reads.
+    time: Option<Stamp>,
 }
 
 impl<'a, C> Log<'a, C> {
@@ -89,7 +93,12 @@ impl<'a, C> Log<'a, C> {
             durable: backlog.durable(),
             lacks: backlog.lacks(replica).is_some(),
             may_fetch: true,
+            time: None,
         }
+    }
+
+    pub(crate) fn at(self, now: Now) -> Self {
+        Self { time: now.wall.map(|it| Stamp::at_millis(it.as_millis())), ..self }
     }
 
     /// The entry after which the log begins.
@@ -123,6 +132,9 @@ pub(crate) trait Attachment<S: Service>: Send {
     fn errands(&mut self, now: Instant, log: &Log<'_, S::Command>) -> Vec<Errand<S>>;
 
     fn next_job(&mut self) -> Option<Job>;
+
+    /// As of the last job. After a panic the database does no more work.
+    fn vitals(&self) -> &Vitals;
 
     fn deadline(&self) -> Option<Instant>;
 
@@ -175,6 +187,8 @@ pub(crate) struct Attached<D: Database> {
     group: GroupId,
     /// `None` while a job has it.
     worker: Option<Worker<D>>,
+    vitals: Vitals,
+    due: due::Due<D>,
     task: Task<D>,
     /// When the state is next made durable, if it is not.
     sync_at: Option<Instant>,
@@ -196,6 +210,8 @@ impl<D: Database> Attached<D> {
             receiver: Receiver::new(Spool::clone(&spool)),
             group,
             worker: None,
+            vitals: Vitals::NEW,
+            due: due::Due::NONE,
             task: Task::NONE,
             sync_at: None,
             outcomes: VecDeque::new(),
@@ -207,7 +223,7 @@ impl<D: Database> Attached<D> {
     }
 
     pub(crate) fn with(self, worker: Worker<D>) -> Self {
-        Self { worker: Some(worker), ..self }
+        Self { vitals: worker.vitals.clone(), worker: Some(worker), ..self }
     }
 
     /// Its first job opens the database.
@@ -247,7 +263,8 @@ impl<D: Database> Attached<D> {
     }
 
     fn take_worked(&mut self, now: Instant, worked: Worked<D>) -> (Index, Index) {
-        let Worked { worker, installed, outcomes, view, head } = worked;
+        let Worked { worker, installed, outcomes, view, head, due } = worked;
+        (self.vitals, self.due.next) = (worker.vitals.clone(), due);
         let (index, durable) = worker.progress();
         self.sync_at = (durable < index).then(|| self.sync_at.unwrap_or(now.after(SYNC)));
         (self.worker, self.outcomes) = (Some(worker), outcomes);
@@ -294,9 +311,14 @@ impl<D: Database> Attachment<Served<D>> for Attached<D> {
         let Ok(done) = result.downcast::<Done<D>>() else { return Ok(None) };
         match *done {
             Done::Worked(Ok(worked)) => return Ok(Some(self.take_worked(now, *worked))),
-            Done::Worked(Err(why)) => {
-                return Err(Stopped(format!("the database has failed, and the node stops: {why}")));
-            }
+            Done::Worked(Err(why)) => match why.downcast() {
+                Ok(panic) => self.vitals.panic = Some(*panic),
+                Err(why) => {
+                    return Err(Stopped(format!(
+                        "the database has failed, and the node stops: {why}"
+                    )));
+                }
+            },
             Done::Answered(answers) => self.reads.answered(now, answers, &mut self.orders),
             Done::Spooled(file, result) => self.sender.spooled(now, file, result, &mut self.orders),
             Done::Read(read) => {
@@ -347,6 +369,7 @@ impl<D: Database> Attachment<Served<D>> for Attached<D> {
             self.orders.reply((connection, EXPORT - nth), ReplyBody::Busy(why.to_owned()));
         }
         self.reads.advance(log.applied, &mut self.orders);
+        self.due.advance(now, log, &mut self.orders);
         self.work(now, log);
         take(&mut self.orders.errands)
     }
@@ -355,9 +378,16 @@ impl<D: Database> Attachment<Served<D>> for Attached<D> {
         self.orders.jobs.pop()
     }
 
+    fn vitals(&self) -> &Vitals {
+        &self.vitals
+    }
+
     fn deadline(&self) -> Option<Instant> {
         let sync_at = self.sync_at.filter(|_| self.worker.is_some());
-        earlier(sync_at, earlier(self.sender.deadline(), self.receiver.deadline()))
+        earlier(
+            earlier(sync_at, self.due.deadline),
+            earlier(self.sender.deadline(), self.receiver.deadline()),
+        )
     }
 
     fn figures(&self, log: &LogOf<'_, D>) -> Vec<(&'static str, u64)> {

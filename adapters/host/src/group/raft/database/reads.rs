@@ -3,6 +3,7 @@
 use super::{Done, Orders};
 use crate::logging::Level;
 use crate::service::database::{Database, Error};
+use crate::service::queries;
 use crate::sorted::SortedSet;
 use crate::wire::protocol::ReplyBody;
 use quorate::id::Index;
@@ -18,7 +19,8 @@ const QUIET: Span = Span::secs(10);
 
 /// A connection, and the number of a request on it.
 type From = (u64, u64);
-pub(super) type Answers<D> = Vec<(From, Result<<D as Database>::Answer, Error>)>;
+/// The outer error says that the query has panicked.
+pub(super) type Answers<D> = Vec<(From, Result<Result<<D as Database>::Answer, Error>, String>)>;
 
 pub(super) struct Reads<D: Database> {
     /// Each with the entry that its view must have.
@@ -80,7 +82,11 @@ impl<D: Database> Reads<D> {
             self.running += 1;
             self.asked.extend(some.iter().map(|it| it.1));
             orders.run(move || {
-                Done::Answered(some.into_iter().map(|it| (it.1, D::answer(&view, &it.2))).collect())
+                Done::Answered(
+                    some.into_iter()
+                        .map(|it| (it.1, queries::answer(|| D::answer(&view, &it.2))))
+                        .collect(),
+                )
             });
         }
         // An old view keeps the database from reusing its space.
@@ -91,6 +97,10 @@ impl<D: Database> Reads<D> {
         self.running -= 1;
         for (from, answer) in answers {
             self.asked.remove(&from);
+            let Ok(answer) = answer.map_err(|why| orders.reply(from, ReplyBody::Rejected(why)))
+            else {
+                continue;
+            };
             let answer =
                 answer.map_err(|why| format!("its database has failed to answer a query: {why}"));
             if let Some(why) = answer.as_ref().err().filter(|_| now >= self.quiet_until) {

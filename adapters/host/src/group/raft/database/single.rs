@@ -8,6 +8,7 @@ use crate::group::{Stopped, earlier};
 use crate::observer::Observed;
 use crate::service::application::Command;
 use crate::service::database::{Database, OnDisk};
+use crate::service::vitals::Vitals;
 use crate::wire::diagnostics::export_asked;
 use crate::wire::protocol::{Ask, Request};
 use quorate::id::{EntryId, Index, Slot};
@@ -98,6 +99,10 @@ impl<D: Database> Core<Served<D>> for WithDatabase<D> {
         self.machine.recall_commit(entry);
     }
 
+    fn vitals(&self) -> Option<&Vitals> {
+        Some(self.database.vitals())
+    }
+
     fn applied(&self) -> Index {
         self.machine.backlog().applied()
     }
@@ -128,7 +133,7 @@ impl<D: Database> Core<Served<D>> for WithDatabase<D> {
     }
 
     fn errands(&mut self, now: Now) -> Vec<Errand<Served<D>>> {
-        self.database.errands(now.mono, &log_of(&self.machine))
+        self.database.errands(now.mono, &log_of(&self.machine).at(now))
     }
 
     fn step<X: Outbox<replica::Output>>(

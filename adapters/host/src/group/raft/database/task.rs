@@ -31,6 +31,7 @@ pub(super) struct Worked<D: Database> {
     pub(super) outcomes: VecDeque<(Index, Body<D>)>,
     pub(super) view: Option<Arc<D::View>>,
     pub(super) head: Option<Head>,
+    pub(super) due: Option<(quorate::hlc::Stamp, D::Command)>,
 }
 
 impl<D: Database> Task<D> {
@@ -62,7 +63,7 @@ impl<D: Database> Task<D> {
         }
         let view = (self.views || self.exports).then(|| worker.view()).transpose()?.map(Arc::new);
         let head = self.exports.then(|| worker.head()).transpose()?;
-        Ok(Box::new(Worked { worker, installed, outcomes, view, head }))
+        Ok(Box::new(Worked { due: worker.due()?, worker, installed, outcomes, view, head }))
     }
 }
 

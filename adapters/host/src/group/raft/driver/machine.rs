@@ -2,6 +2,7 @@
 
 use crate::logging::Line;
 use crate::service::Service;
+use crate::service::vitals::Vitals;
 use crate::wire::protocol::{ReplyBody, Request};
 use quorate::id::{EntryId, Index, Slot};
 use quorate::replica::{self, Input, Output, Replica};
@@ -116,7 +117,14 @@ pub trait Core<S: Service>: Send {
         self.replica().applied().entry.index
     }
 
-    /// For such a state: the reply to the request in an entry that it has just applied.
+    /// What the node keeps beside the state of an application.
+    #[doc(hidden)]
+    #[inline]
+    fn vitals(&self) -> Option<&Vitals> {
+        self.replica().state().vitals()
+    }
+
+    /// For a detached state: the reply to the request in an entry that it has just applied.
     #[doc(hidden)]
     fn outcome(&mut self, _: Index) -> ReplyBody<S::Response, S::Answer> {
         ReplyBody::Unknown

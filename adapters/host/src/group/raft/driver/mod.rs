@@ -13,6 +13,7 @@
 
 pub(crate) mod age;
 mod alone;
+mod application;
 mod commands;
 mod first_entries;
 mod forward;
@@ -35,8 +36,9 @@ use crate::config::Config;
 use crate::config::settings::Settings;
 use crate::disk::folder::StateLimits;
 use crate::group::agreement::Agreement;
+use crate::group::comparison::{self, Comparison};
 use crate::group::earlier;
-use crate::group::raft_member::Clients;
+use crate::group::raft_member::{Clients, Unread};
 use crate::observer::health::Health;
 use crate::observer::recording::Recorder;
 use crate::observer::{Durations, Observed, Observer};
@@ -110,6 +112,10 @@ pub struct Driver<S: Service, M = Replica<S>> {
     has_epochs: bool,
     /// `None` if this driver raises no rules number: the state has none, the group may have boards, or a council does that.
     agreement: Option<Agreement>,
+    /// Where a council does that: the version that the group is about to have.
+    pub(crate) expected_version: u32,
+    comparison: Comparison,
+    unread: Unread,
     /// The time of the present turn.
     turn: Instant,
     alone: QuorumWatch,
@@ -126,10 +132,14 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     pub fn new(config: &Config, core: M, book: Book) -> Self {
         let introduced = [(book.slot(), (book.me(), book.address()))];
         let has_epochs = core.answer(diagnostics::EPOCH).is_some();
-        let raises = core.replica().state().rules_number().is_some() && !has_epochs;
+        let has_rules = core.replica().state().rules_number().is_some();
         Self {
             has_epochs,
-            agreement: raises.then(|| Agreement::new(book.slot(), rules::Policy::default())),
+            agreement: Self::agreement(book.slot(), rules::Policy::default(), has_rules)
+                .filter(|_| !has_epochs),
+            expected_version: 1,
+            comparison: Comparison::default(),
+            unread: Unread::default(),
             group: GroupId::new(config.group.id),
             introduced: introduced.into(),
             introducing: Index::ZERO,
@@ -184,8 +194,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     #[must_use]
     pub fn with_settings(mut self, settings: &Settings) -> Self {
         self.has_boards = settings.state != StateLimits::default();
-        let agreement = self.agreement.filter(|_| !self.has_boards);
-        self.agreement = agreement.map(|_| Agreement::new(self.book.slot(), settings.rules));
+        let has_rules = self.replica().state().rules_number().is_some() && !self.has_boards;
+        self.agreement =
+            self.agreement.and(Self::agreement(self.book.slot(), settings.rules, has_rules));
         let mut unused = settings.unused.clone();
         if settings.read_lease_drift_ppm.is_some() && !self.read_lease.is_on() {
             unused.push(read_lease::NO_SERVER.to_owned());
@@ -215,6 +226,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     /// [`has_handed_over`](Self::has_handed_over).
     pub fn deadline(&self) -> Option<Instant> {
         let round = self.agreement.as_ref().and_then(Agreement::deadline);
+        let round =
+            if S::IS_APPLICATION { earlier(round, self.comparison.deadline()) } else { round };
         earlier(
             earlier(self.core.deadline(), self.leaving),
             earlier(round, self.forwarded.deadline()),
@@ -305,10 +318,11 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         if now.mono >= self.health.look_at {
             self.follow_health(now.mono, io);
         }
-        if let Some(rules) = self.core.replica().state().rules_number()
-            && self.agreement.as_ref().is_some_and(|it| !it.is_settled(rules))
-        {
-            self.follow_rules(now, rules, io);
+        if self.agreement.as_ref().is_some_and(|it| !it.is_settled(self.edition())) {
+            self.follow_rules(now, io);
+        }
+        if self.core.vitals().is_some_and(|it| self.comparison.is_due(now.mono, it)) {
+            self.send_trail(io);
         }
         let (lines, clocks) = self.observer.turn(now, self.core.replica(), &self.book);
         lines.iter().for_each(|line| io.log(line));
@@ -322,6 +336,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         if short::is_meant(chunk) {
             let answers = self.readers.hear(from, chunk);
             answers.iter().for_each(|it| self.send_beside(from, it, io));
+        } else if chunk.starts_with(comparison::MARK) {
+            self.hear_trail(now.mono, from, chunk, io);
         } else if crate::group::agreement::is_meant(chunk) {
             self.hear_rules(now, from, chunk, io);
         } else if let Some(bytes) = chunk.strip_prefix(read_lease::MARK) {
@@ -384,7 +400,14 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     fn take_one(&mut self, now: Now, event: Event<S>, io: &mut impl Io) {
         let stepped = match event {
             Event::Tick => self.step(now, Input::Tick),
-            Event::Member(from, MemberMessage { header, entries, chunk }) => {
+            Event::Member(from, message) => {
+                let (raft, me) = (self.core.replica().raft(), self.book.me().node);
+                if S::IS_APPLICATION
+                    && self.unread.drops(now.mono, &message, raft, |it| io.log(&it.by(me)))
+                {
+                    return;
+                }
+                let MemberMessage { header, entries, chunk } = message;
                 if let Some(question) = self.readers.heard(from, now.mono) {
                     self.send_beside(from, &question, io);
                 }

@@ -4,6 +4,7 @@ use super::{Core, Driver, Io};
 use crate::group::raft_member::{
     BodyIn, Caller, Clients, NodeView, RaftMember, RequestIn, WaitsFor,
 };
+use crate::service::vitals::Vitals;
 use crate::service::{Service, queries, rules};
 use crate::storage::backup::file::Backup;
 use crate::storage::backup::transfer::Kept;
@@ -65,6 +66,10 @@ impl<S: Service, M: Core<S>, I: Io> NodeView for SingleView<'_, S, M, I> {
 
     fn service<'a>(&'a self, command: &'a S::Command) -> Option<(&'a S, &'a S::Command)> {
         Some((self.replica().state(), command))
+    }
+
+    fn vitals(&self) -> Option<(&Vitals, bool)> {
+        self.driver.core.vitals().map(|it| (it, self.driver.expects_more_than(it.version)))
     }
 
     fn too_new(&self, _: &S::Command) -> BodyIn<Self> {

@@ -1,15 +1,31 @@
 //! The driver's part in raising the [rules number](crate::service::rules) of a Raft group.
 
 use super::{Core, Driver, Io};
-use crate::group::agreement::{Group, Message};
+use crate::group::agreement::{Agreement, Group, Message};
 use crate::observer::rules_line;
-use crate::service::{Service, rules};
+use crate::service::Service;
+use crate::service::rules::{Edition, Policy};
 use quorate::id::{Members, Slot};
 use quorate::replica::Input;
 use quorate::rules::RulesNumber;
 use quorate::time::Now;
 
 impl<S: Service, M: Core<S>> Driver<S, M> {
+    /// `None` if neither the rules number nor a version can rise.
+    pub(super) fn agreement(me: Slot, policy: Policy, has_rules: bool) -> Option<Agreement> {
+        let most = if has_rules { RulesNumber::NEWEST } else { RulesNumber::FIRST };
+        (has_rules || S::IS_APPLICATION)
+            .then(|| Agreement::new(me, policy).up_to(most).of_version(S::program_version()))
+    }
+
+    #[inline]
+    pub(super) fn edition(&self) -> Edition {
+        Edition {
+            version: self.core.vitals().map_or(1, |it| it.version),
+            ..Edition::of(self.core.replica().state())
+        }
+    }
+
     /// Handles another member's message about the rules number.
     pub(super) fn hear_rules(&mut self, now: Now, from: Slot, bytes: &[u8], io: &mut impl Io) {
         let heard = self.agreement.as_mut().zip(Message::from_bytes(bytes));
@@ -19,7 +35,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
 
     /// Asks and decrees when that is due. As the leader, raises the number once a member has decreed that.
     #[cold]
-    pub(super) fn follow_rules(&mut self, now: Now, rules: RulesNumber, io: &mut impl Io) {
+    pub(super) fn follow_rules(&mut self, now: Now, io: &mut impl Io) {
+        let rules = self.edition();
         let Some(agreement) = &mut self.agreement else { return };
         let (replica, raft) = (self.core.replica(), self.core.replica().raft());
         // The book also has the nodes that have joined and are not in the configuration yet.
@@ -43,7 +60,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         if let Some(to) = risen {
             io.log(&rules_line(to.number()).by(self.book.me().node));
         }
-        let requests = raise.and_then(|(to, _)| Some(rules::requests(to, S::raise_rules(to)?)));
+        let requests = raise.and_then(|(to, _)| Some(to.requests(to.command::<S>()?)));
         // If the replica refuses, the next round tries again.
         let _ = requests.map(|it| self.feed(now, Input::Submit { requests: &it }, io));
     }

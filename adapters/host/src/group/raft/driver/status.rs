@@ -36,6 +36,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         let replica = self.core.replica();
         survey.log(replica.raft(), self.core.applied(), |slot| self.node(slot));
         survey.most(replica.state().figures().into_iter().chain(size::figures(replica)));
+        survey.first(self.comparison.figures(self.group));
         // Each group may hold its time back by another amount, which says nothing about this node's clock.
         let clocks =
             self.observer.clock_figures(now, replica).zip([replica.held_back(now).as_millis(), 0]);
@@ -79,9 +80,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         let state = state.map(|(name, value)| (name.to_owned(), value));
         let state = state.chain(self.core.named_figures());
         let node = |slot| self.node(slot).map_or(0, NodeId::number);
-        let rules = self.agreement.as_ref().zip(replica.state().rules_number());
         let state = state
-            .chain(rules.into_iter().flat_map(|(it, rules)| it.standing(rules).figures(&node)));
+            .chain(self.agreement.iter().flat_map(|it| it.standing(self.edition()).figures(&node)));
+        let state = state.chain(self.comparison.figures(self.group));
         // Those of a node with many groups take the place of the directory's own.
         let (own, of_node) =
             (state.chain(self.observer.figures(now, replica, &self.book)), io.figures());
@@ -105,9 +106,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         let replica = self.core.replica();
         let number = |slot: Slot| self.node(slot).map(NodeId::number);
         let me = number(replica.raft().config().me).unwrap_or(self.book.me().node.number());
-        Status {
+        self.unread.correct(Status {
             applied: self.core.applied().number(),
             ..Status::of(replica, me, self.group, number)
-        }
+        })
     }
 }

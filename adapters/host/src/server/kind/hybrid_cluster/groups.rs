@@ -12,12 +12,12 @@ use crate::group::hybrid_cluster::annex::life_of;
 use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory};
 use crate::group::hybrid_cluster::site::Site;
 use crate::server::Io;
+use crate::service::rules::Edition;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::asides::Records;
 use crate::storage::hybrid_replica::{self, Place, Store};
 use quorate::Machine as _;
 use quorate::id::{GroupId, Members, Slot};
-use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Now, Span};
 use std::sync::Arc;
 
@@ -48,6 +48,8 @@ const STARTS: usize = 4;
 const RAISES_AT: usize = Members::MOST - 4;
 /// The time between the raises of two groups: on a node with little work, and on one that is loaded.
 const BETWEEN_RAISES: [Span; 2] = [Span::millis(100), Span::secs(1)];
+/// That time is shorter by this factor if the clients of a group may wait for a version.
+const HASTE: u64 = 20;
 
 struct Entry {
     replica: Replica,
@@ -68,9 +70,12 @@ pub(super) struct Groups {
     /// The number of the record with that state, and the version that is durable until that record is.
     copy: (u64, u64),
     /// The highest rules number that its charter has had. All nodes know those rules.
-    rules: RulesNumber,
-    /// The groups that wait to take these rules, and when the next one may. All nodes take them in the same order.
-    to_raise: SortedSet<GroupId>,
+    rules: Edition,
+    /// The version that it has, or is about to have.
+    expected_version: u32,
+    /// The groups that wait to take these rules, and when the next one may. All nodes take them in the same order: each has
+    /// a flag that says whether it is idle.
+    to_raise: SortedSet<(bool, GroupId)>,
     raise_at: Instant,
     all: SortedMap<GroupId, Entry>,
     stirred: SortedSet<GroupId>,
@@ -121,7 +126,8 @@ impl Groups {
             directory,
             is_amended: false,
             copy: (0, 0),
-            rules: RulesNumber::FIRST,
+            rules: Edition::default(),
+            expected_version: 1,
             to_raise: SortedSet::default(),
             raise_at: Instant::ORIGIN,
             all,
@@ -194,7 +200,9 @@ impl Groups {
 
     /// Follows a newer state of the node's replica of the directory. No other word makes the node take or drop a replica (K2).
     fn follow_directory(&mut self, io: &mut Io, out: &mut Outlet) {
-        self.rules = self.member(DIRECTORY).map_or(self.rules, AnyMember::rules).max(self.rules);
+        self.rules = self.member(DIRECTORY).map_or(self.rules, AnyMember::rules).join(self.rules);
+        self.expected_version =
+            self.member(DIRECTORY).map_or(1, AnyMember::expected_version).max(self.rules.version);
         let state = self.member(DIRECTORY).and_then(|it| it.state().downcast_ref::<Directory>());
         let Some(newer) = state.filter(|it| it.version > self.directory.version).cloned() else {
             return;
@@ -365,6 +373,13 @@ impl Groups {
             )?;
             if is_directory {
                 self.follow_directory(io, out);
+                if self.rules.version > out.own.version {
+                    let why = format!(
+                        "the cluster has version {} of the application, and this program has version {}; start the newer program",
+                        self.rules.version, out.own.version
+                    );
+                    return Err(Stopped::for_good(why));
+                }
             }
         }
         let mut campaigns = if self.is_loaded() { STARTS } else { 1 };
@@ -407,9 +422,12 @@ impl Groups {
 
     fn raise_next(&mut self, now: Now) {
         if now.mono >= self.raise_at
-            && let Some(group) = self.to_raise.pop_first()
+            && let Some((is_idle, group)) = self.to_raise.pop_first()
         {
-            self.raise_at = now.mono.after(BETWEEN_RAISES[usize::from(self.is_loaded())]);
+            self.to_raise.remove(&(true, group));
+            let haste = if is_idle || self.rules.version == 1 { 1 } else { HASTE };
+            self.raise_at =
+                now.mono.after(BETWEEN_RAISES[usize::from(self.is_loaded())].divided(haste));
             let member = self.all.get_mut(&group).and_then(|it| it.replica.member_mut());
             member.into_iter().for_each(|it| it.raise_rules(now, self.rules));
             self.stirred.insert(group);
@@ -426,6 +444,7 @@ impl Groups {
             Allowance {
                 gather: group != DIRECTORY && self.gate.is_loaded(),
                 requests: self.share,
+                version: self.expected_version,
                 ..may
             },
             silent,
@@ -441,8 +460,9 @@ impl Groups {
             && *campaigns_at == replica.member().and_then(|it| it.raft().deadline());
         replica.turn(io, out, how)?;
         out.observer.follow(io.now.mono, group, replica.member().map(AnyMember::raft));
-        if replica.member().is_some_and(|it| it.needs_rules(self.rules)) {
-            self.to_raise.insert(group);
+        if let Some(it) = replica.member().filter(|it| it.needs_rules(self.rules)) {
+            let is_idle = self.rules.version > 1 && !it.has_clients();
+            self.to_raise.insert((is_idle, group));
         }
         let (mut deadlines, wants_election) = (
             replica.deadlines(),

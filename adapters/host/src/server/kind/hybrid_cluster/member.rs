@@ -18,6 +18,7 @@ use crate::observer::{Survey, Totals};
 use crate::server::Io;
 use crate::server::io::ConnectionId;
 use crate::service::Service;
+use crate::service::rules::Edition;
 use crate::service::size::command_in;
 use crate::signing::PublicKey;
 use crate::signing::words::Names;
@@ -34,7 +35,6 @@ use quorate::council::Work;
 use quorate::group::Mode;
 use quorate::id::{ClientId, GroupId, Index, Members, NodeId, Slot};
 use quorate::raft::Raft;
-use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Now};
 use quorate::{Machine as _, quorum};
 use std::any::Any;
@@ -60,6 +60,8 @@ pub(super) struct Allowance {
     pub(super) gather: bool,
     /// To take so many of the requests that wait.
     pub(super) requests: usize,
+    /// To let commands wait for this version of the application.
+    pub(super) version: u32,
 }
 
 /// The type of a group's state.
@@ -171,11 +173,17 @@ pub(super) trait AnyMember: Send {
     /// Whether it is proved to be no member of a later generation.
     fn is_left_out(&self) -> bool;
     /// The rules number of its charter.
-    fn rules(&self) -> RulesNumber;
-    /// Whether it measures time (C24) or its clients end epochs (C25), and it has not begun to raise that number to this one.
-    fn needs_rules(&self, rules: RulesNumber) -> bool;
+    fn rules(&self) -> Edition;
+    /// As [`council::Member::expected_version`].
+    fn expected_version(&self) -> u32;
+    /// Whether clients use the group at present.
+    fn has_clients(&self) -> bool;
+    /// Whether the application has panicked.
+    fn has_failed(&self) -> bool;
+    /// Whether it lacks this version, it measures time (C24) or its clients end epochs (C25), and it has not begun to raise that number to this one.
+    fn needs_rules(&self, rules: Edition) -> bool;
     /// Lets it raise that number to one that all nodes know.
-    fn raise_rules(&mut self, now: Now, to: RulesNumber);
+    fn raise_rules(&mut self, now: Now, to: Edition);
     fn report(&mut self) -> Option<Report>;
     fn show(&mut self, io: &Io, figures: Vec<(String, u64)>);
     fn count_in(&mut self, totals: Arc<Totals>);
@@ -334,6 +342,8 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
 
     fn turn(&mut self, now: Now, may: Allowance, silent: Members) -> Result<bool, Stopped> {
         self.hold_wishes(now.mono, silent);
+        self.served.member.node.driver.expected_version =
+            if self.is_cut_off() { 1 } else { may.version };
         if may.work || (!self.held.is_empty() && self.is_busy()) {
             self.admit(now);
         }
@@ -430,17 +440,35 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
 
     fn answer(&self, number: u64) -> Option<String> {
         if number == diagnostics::FIGURES {
-            Some(format!("rules {}", self.rules()))
+            Some(format!("rules {}", self.rules().rules))
         } else {
             self.served.member.node.driver.core().inner().answer(number)
         }
     }
 
-    fn rules(&self) -> RulesNumber {
+    fn rules(&self) -> Edition {
         self.served.member.council.rules().unwrap_or_default().number
     }
 
-    fn needs_rules(&self, rules: RulesNumber) -> bool {
+    fn expected_version(&self) -> u32 {
+        self.served.member.council.expected_version()
+    }
+
+    fn has_clients(&self) -> bool {
+        let in_epoch = self
+            .raft()
+            .log()
+            .last()
+            .index
+            .above(self.served.member.group().opening().end.entry.index);
+        !self.held.is_empty() || (in_epoch > 1 && !self.raft().is_quiesced())
+    }
+
+    fn has_failed(&self) -> bool {
+        self.served.member.node.driver.panic().is_some()
+    }
+
+    fn needs_rules(&self, rules: Edition) -> bool {
         let (opening, replica) =
             (self.served.member.group().opening(), self.served.member.group().replica());
         let is_used = || {
@@ -448,10 +476,12 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
                 || opening.commands.iter().any(|it| it.client != ClientId::ZERO)
                 || replica.raft().log().last().index.above(opening.end.entry.index) > LONG_EPOCH
         };
-        self.served.member.council.rules().is_some_and(|it| it.known < rules) && is_used()
+        self.served.member.council.rules().is_some_and(|it| {
+            it.known.version < rules.version || (rules.exceeds(it.known) && is_used())
+        })
     }
 
-    fn raise_rules(&mut self, now: Now, to: RulesNumber) {
+    fn raise_rules(&mut self, now: Now, to: Edition) {
         self.served.member.raise_rules(now, to, &mut self.served.effects);
     }
 

@@ -87,10 +87,11 @@ impl HybridClusterNode {
     pub(in crate::server) fn open<S: Service<Command: Codec>>(
         io: &mut Io,
         file: (Config, Option<String>),
-        own_and_secret: (Own, [u64; 4]),
+        mut own_and_secret: (Own, [u64; 4]),
         stored: (Directory, Records),
         (recipe, liar): (RecipeFor<S>, Option<Liar>),
     ) -> Result<Self, StartError> {
+        own_and_secret.0.version = S::program_version();
         Self::open_with(io, file, own_and_secret, stored, (Arc::new(recipe), liar))
     }
 

@@ -45,6 +45,11 @@ impl HybridClusterNode {
                 let own = member.filter(|_| id == me).map(AnyMember::raft);
                 let presence = match self.out.observer.presence(now, (group, id), own) {
                     _ if !voters.contains(slot) => Presence::Joins,
+                    _ if id == me
+                        && self.groups.get(group).is_some_and(super::Replica::has_failed) =>
+                    {
+                        Presence::Waits
+                    }
                     Presence::Runs if accused.contains(slot) => Presence::Lies,
                     other => other,
                 };
@@ -77,6 +82,7 @@ impl HybridClusterNode {
                 "groups_with_liar",
                 own.clone().filter(|it| !it.1.standing().accused.is_empty()).count(),
             ),
+            ("groups_stopped", own.clone().filter(|it| it.1.has_failed()).count()),
             ("groups_unmerged", own.filter(|it| it.1.standing().has_unmerged).count()),
             (
                 "leads_directory",

@@ -12,6 +12,7 @@ use crate::group::hybrid_cluster::annex::Life;
 use crate::group::hybrid_cluster::site::Site;
 use crate::group::hybrid_cluster::wire::{Carried, Standing};
 use crate::group::{Stopped, earlier};
+use crate::logging::{Level, Line};
 use crate::server::{ConnectionId, Io, Output};
 use crate::signing::words::Names;
 use crate::start::hybrid_cluster::Seat;
@@ -50,6 +51,8 @@ enum Stage {
     Recalls,
     /// It has handed over, because the node stops, or it must not run any more.
     Ended,
+    /// Its application has panicked.
+    Failed,
 }
 
 /// Asks the other members for a generation that the directory has planned.
@@ -407,6 +410,11 @@ impl Replica {
                     self.end(io, out, Stage::Recalls);
                     out.journal.tasks.push(Task::Recall(self.group));
                 }
+                Err(why) if member.has_failed() => {
+                    io.outputs
+                        .push(Output::Log(Line::new(Level::Error, why.0).by(out.own.id.node)));
+                    self.end(io, out, Stage::Failed);
+                }
                 Err(why) => self.failure = Some(why),
             }
         }
@@ -515,6 +523,10 @@ impl Replica {
             Stage::Runs(member) => member.hand_over(),
             stage => *stage = Stage::Ended,
         }
+    }
+
+    pub(super) const fn has_failed(&self) -> bool {
+        matches!(self.stage, Stage::Failed)
     }
 
     pub(super) const fn has_ended(&self) -> bool {
