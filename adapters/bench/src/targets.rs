@@ -165,6 +165,13 @@ fn one_at_a_time(bench: &mut Bench) -> Rows {
         traffic(("commit", "n3 b1 d1 wire"), "ours wire 3 1 1", true)?,
     ];
     rows.extend(in_memory);
+    let mut cost = |load| bench.counter.cost(Cost::Instructions, load, PERIOD);
+    let percent =
+        100.0 * 3.0 * (cost("ours apply hosted")? - cost("ours apply bare")?) / cost(ours.0)?;
+    rows.push(
+        Row::new("commit", "n3 b1 d1 wire", "percent for comparing replicas", percent)
+            .required(3.0),
+    );
     let tuned = theirs(TUNED, "omnipaxos-tuned 3 1 1", 32_768, 6_639.0);
     for (shape, load) in [
         ("n3 b1 d1 wire, memory", "ours wire+durable 3 1 1"),

@@ -3,6 +3,7 @@
 //!
 //! An entry counts when it is committed and applied on every member.
 
+mod application;
 mod clock;
 mod command;
 mod core;
@@ -64,6 +65,7 @@ pub(crate) fn run(words: &[&str], units: u64) -> Option<Measured> {
         ["pbft-signed", depth] => Some(pbft::run(&pbft::Real::new(), depth.parse().ok()?, units)),
         ["merge", changes] => Some(merge::run(changes.parse().ok()?, true, units)),
         ["change", changes] => Some(merge::run(changes.parse().ok()?, false, units)),
+        ["apply", how] => Some(load::silently(|| application::apply(*how == "hosted", units))),
         ["stamp"] => Some(load::silently(|| clock::stamp(units))),
         ["answer"] => Some(load::silently(|| gossip::answer(units))),
         ["update"] => Some(load::silently(|| clock::update(units))),
