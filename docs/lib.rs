@@ -52,6 +52,15 @@ pub fn single_node(folder: &Path) -> std::io::Result<PathBuf> {
 #[cfg(test)]
 mod tests {
     #[test]
+    fn the_page_shows_all_that_the_second_release_declares() {
+        let code = include_str!("../adapters/tokio/examples/upgrade/second.rs");
+        let declared = code.split_once("needs:\n").unwrap().1.strip_suffix("}\n").unwrap();
+        assert!(
+            include_str!("second-release.md").contains(declared) && declared.lines().count() <= 15
+        );
+    }
+
+    #[test]
     fn the_page_shows_the_state_machine_that_its_examples_use() {
         let page = include_str!("application.md");
         assert!(

@@ -46,6 +46,21 @@ groups:
         annotations:
           summary: "{{ $value }} groups of {{ $labels.job }} lack a replica"
           description: "`quorate status --group 0` names them and the nodes. Start these, or run `quorate node replace`."
+      - alert: QuorateReplicaStopped
+        expr: quorate_groups_stopped > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} replicas on {{ $labels.instance }} have stopped"
+          description: "Its log names the groups, the entries and the panics. Start a program that can apply these entries."
+      - alert: QuorateReplicasDiffer
+        expr: quorate_mismatch_first_entry
+        labels: { severity: critical }
+        annotations:
+          summary: >-
+            {{ $own := printf "{job=%q,instance=%q,member=%q}" $labels.job $labels.instance $labels.member -}}
+            {{ $labels.instance }} differs from member {{ $labels.member }} in group
+            {{ print "quorate_mismatch_group" $own | query | first | value | printf "%.0f" }}, because of one of the entries
+            {{ printf "%.0f" $value }} to {{ print "quorate_mismatch_last_entry" $own | query | first | value | printf "%.0f" }}
       - alert: QuorateMemberCutOff
         expr: quorate_has_leader == 0 and on (job) max by (job) (quorate_has_leader) == 1
         for: 2m

@@ -72,7 +72,10 @@ for file in files:
         series.append({"series": f"{name}{{{own},{labels}}}", "values": f"{value:f}+{step}x30"})
 firing = [{"labels": f'{{alertname="Quorate{name}"}}', "value": 1} for name in alerts.split()]
 check = {"expr": 'max by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "30m", "exp_samples": firing}
-json.dump({"rule_files": [rules], "tests": [{"interval": "1m", "input_series": series, "promql_expr_test": [check]}]}, sys.stdout)
+differs = {"exp_labels": {"job": "quorate", "instance": "shop", "member": "2", "severity": "critical"},
+           "exp_annotations": {"summary": "shop differs from member 2 in group 7, because of one of the entries 65 to 90"}}
+texts = [{"alertname": "QuorateReplicasDiffer", "eval_time": "30m", "exp_alerts": [differs] * ("shop" in files)}]
+json.dump({"rule_files": [rules], "tests": [{"interval": "1m", "input_series": series, "promql_expr_test": [check], "alert_rule_test": texts}]}, sys.stdout)
 PYTHON
 fires() { # fires GROUP ALERTS NODE...: whether exactly these alerts fire on the present metrics of these nodes, and the files in $earlier
     local group=$1 alerts=$2 scheme=http n taken=(${earlier:-}); shift 2
@@ -163,6 +166,10 @@ meanwhile="$program lease migrate db --to ann --for 1s --group 7 --council liars
     scene "a node lies in a group, but not in the directory" liars MemberLies 1 2 4
 stop liars 1 2 3 4
 
+# The program runs no application. A test of `quorate-http` shows that the figures of one become these lines.
+cp "$(dirname "$rules")/../adapters/http/tests/application.metrics" shop
+earlier=shop scene "an application has panicked, and its replicas differ" none "ReplicaStopped ReplicasDiffer"
+
 files tls 1
 for days in 15 13; do
     rm -rf tls/keys && "$program" keys tls/keys --nodes 1 --days $days >/dev/null && start tls 1
@@ -173,7 +180,7 @@ done
 for name in $(grep -ohE 'quorate_[a-z_]+' "$rules" | sort -u); do
     grep -qE "^($name[ {]|# TYPE $name histogram)" all.metrics || fail "no node has $name, which the alerts use"
     case $name in # What a single group with Raft has, both clusters have too.
-        *certificate* | *view | *accused | *liar | *_group_* | *clock*) ;;
+        *certificate* | *view | *accused | *liar | *_group_* | *clock* | *mismatch*) ;;
         *) for it in cluster liars; do grep -qE "^$name(_count)?[ {]" $it/*.metrics || fail "no node of $it has $name"; done ;;
     esac
 done

@@ -114,7 +114,7 @@ impl Collector for Node {
 /// Whether a figure can fall.
 fn is_gauge(name: &str) -> bool {
     GAUGES.contains(&name)
-        || ["log_", "council_", "state_", "database_", "groups", "nodes"]
+        || ["application_", "log_", "council_", "state_", "database_", "groups", "nodes"]
             .iter()
             .any(|it| name.starts_with(it))
 }
@@ -183,6 +183,7 @@ const HELP: &[(&str, &str)] = &[
         "groups_stalled",
         "The groups of the node that have had no leader for 5 s, although a quorum runs",
     ),
+    ("groups_stopped", "The replicas of the node that have stopped, as after a panic"),
     ("groups_under_replicated", "The groups of the cluster that lack a replica"),
     ("groups_without_quorum", "The groups of the cluster of which too few voters run"),
     ("groups_changing", "The groups whose members this node changes as their leader"),
@@ -219,6 +220,8 @@ const HELP: &[(&str, &str)] = &[
     ("reads_without_lease", "How many reads that asked for the lease have waited for a quorum"),
     ("requests_waiting", "The requests of clients that wait to be executed"),
     ("roster_changes", "How often a node has joined, moved or left"),
+    ("application_version", "The version of the application that the group has"),
+    ("application_version_known", "The highest version to which the node agrees"),
     ("rules", "The rules number of the state"),
     ("rules_known", "The highest rules number to which the node agrees"),
     ("sessions_evicted", "How often a client's session has made room for another"),
@@ -295,7 +298,35 @@ struct Family {
     kind: Kind,
 }
 
-const FAMILIES: [Family; 10] = [
+const FAMILIES: [Family; 14] = [
+    Family {
+        front: "application_version_held_by_",
+        name: "application_version_held_by",
+        help: "The members that did not agree to a higher version when this one last asked",
+        label: "member",
+        kind: Kind::Gauge,
+    },
+    Family {
+        front: "mismatch_group_",
+        name: "mismatch_group",
+        help: "The first group in which the replica of a member differs from that of this one",
+        label: "member",
+        kind: Kind::Gauge,
+    },
+    Family {
+        front: "mismatch_first_entry_",
+        name: "mismatch_first_entry",
+        help: "The first entry that may have made them differ",
+        label: "member",
+        kind: Kind::Gauge,
+    },
+    Family {
+        front: "mismatch_last_entry_",
+        name: "mismatch_last_entry",
+        help: "The last entry that may have made them differ",
+        label: "member",
+        kind: Kind::Gauge,
+    },
     Family {
         front: "without_quorum_group_",
         name: "group_without_quorum",
@@ -453,6 +484,22 @@ fn seconds(micros: u64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// `tests/alerts.sh` gives these lines to Prometheus.
+    #[test]
+    fn the_troubles_of_an_application_have_the_names_in_the_alerts() {
+        let figures = [
+            ("groups_stopped", 1),
+            ("mismatch_group_2", 7),
+            ("mismatch_first_entry_2", 65),
+            ("mismatch_last_entry_2", 90),
+        ];
+        let figures = figures.map(|(name, value)| (name.to_owned(), value)).into();
+        let text = text_of(Node { is_up: true, is_ready: true, status: None, figures }).unwrap();
+        for line in include_str!("../tests/application.metrics").lines() {
+            assert!(text.lines().any(|it| it == line), "{text}");
+        }
+    }
 
     #[test]
     fn the_followers_of_a_leader_have_labels() {

@@ -25,7 +25,7 @@ impl StateMachine for Sum {
     type Command = u64;
     type Response = u64;
     fn apply(&mut self, _: Position, add: &u64) -> u64 {
-        self.0 += add;
+        self.0 = self.0.saturating_add(*add);
         self.0
     }
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
