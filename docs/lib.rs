@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 pub mod readme {}
 #[doc = include_str!("application.md")]
 pub mod application {}
+#[doc = include_str!("in-a-service.md")]
+pub mod in_a_service {}
 #[doc = include_str!("databases.md")]
 pub mod databases {}
 #[doc = include_str!("leases.md")]

@@ -7,7 +7,7 @@ use clap::Subcommand;
 use quorate::id::{GroupId, NodeId};
 use quorate_host::__private::{Condition, GroupHealth};
 use quorate_host::config::cluster::REPLACEMENTS;
-use quorate_host::group::cluster::directory::{Command, MOST, Response};
+use quorate_host::group::cluster::directory::{Command, Response};
 use quorate_std::ask::Asker;
 use serde::Serialize;
 
@@ -124,19 +124,9 @@ fn change(nodes: &Nodes, command: Command, done: &str) -> Verdict {
     let waiting = Waiting::show("waiting for an answer");
     let response = connect(nodes)?.command(command)?;
     drop(waiting);
-    match response {
-        Response::Done { changed } => count(changed, done),
-        Response::WasRemoved(group) => Err(Failure::Refused(format!(
-            "group {group} was removed, and its number is never used again; choose other numbers"
-        ))),
-        Response::TooMany => Err(Failure::Refused(format!(
-            "there would be more than {MOST} groups; remove some, or use other nodes"
-        ))),
-        Response::TooScattered => Err(Failure::Refused(
-            "the numbers of removed groups are too scattered to be remembered; remove neighbours first"
-                .to_owned(),
-        )),
-        _ => Err(Failure::Usage("the numbers of these groups are not possible; choose others".to_owned())),
+    match quorate_host::__private::changed_in(response) {
+        Err(why) if response == Response::Invalid => Err(Failure::Usage(why.to_string())),
+        changed => count(changed?, done),
     }
 }
 

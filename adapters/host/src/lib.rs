@@ -121,6 +121,8 @@ pub mod wire;
 #[cfg(feature = "node")]
 #[doc(hidden)]
 pub mod __private {
+    pub use crate::client::group::directory::changed_in;
+    pub use crate::client::health::{Probe, Target, figures_in, member_ready, member_status};
     pub use crate::client::members::program::{
         WAITING, asked_in, file_lacks, forced, hear, ids, replacing, suits,
     };

@@ -1,15 +1,16 @@
 //! The health and the metrics of a member of a Byzantine group, for the process that runs it.
 
 use crate::answer::{Answer, Refusal};
-use crate::health::{self, LAG, settled};
+use crate::health;
 use crate::metrics;
+use crate::shared::Shared;
 use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
+use quorate_host::__private::member_ready;
 use quorate_host::group::council::{MemberStatus, MemberSummary, Monitor};
-use quorate_host::observer::health::Readiness;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,9 +23,9 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// The most requests that the member is asked for at once.
 const LOOKS: usize = 4;
 
-/// The member, and a place for each request that it is asked for.
+/// The member, a place for each request that it is asked for, and whether it is ready.
 #[derive(Clone)]
-struct Watched(Monitor, Arc<Semaphore>);
+struct Watched(Monitor, Arc<Semaphore>, Shared<Result<(), String>>);
 
 impl Watched {
     /// The status of the member. `None` if it does not answer in time, or has ended.
@@ -50,7 +51,7 @@ pub fn member_routes(monitor: Monitor) -> Router {
         .route("/readyz", get(ready))
         .route("/status", get(status))
         .route("/metrics", get(show_metrics))
-        .with_state(Watched(monitor, Arc::new(Semaphore::new(LOOKS))))
+        .with_state(Watched(monitor, Arc::new(Semaphore::new(LOOKS)), Shared::default()))
 }
 
 const SILENT: &str = "the member does not answer";
@@ -60,25 +61,12 @@ async fn live(State(member): State<Watched>) -> Response {
 }
 
 async fn ready(State(member): State<Watched>) -> Response {
-    health::answer(settled(|| readiness(&member)).await)
+    health::answer(readiness(&member).await)
 }
 
-/// Whether the member can take part in a decision: it can store, reaches a quorum, knows the primary and has executed nearly
-/// everything.
-async fn readiness(member: &Watched) -> Readiness {
-    let Some(status) = member.status().await else { return Readiness::NotReady(SILENT.to_owned()) };
-    let found = status.readiness().clone();
-    let why = match status.summary() {
-        it if it.is_joining => {
-            "the log of the member is empty, and it waits for the others".to_owned()
-        }
-        it if it.primary.is_none() => "the member waits for the next view".to_owned(),
-        it if it.lag > LAG => {
-            format!("the member has {} committed positions left to execute", it.lag)
-        }
-        _ => return found,
-    };
-    found.and(Readiness::NotReady(why))
+async fn readiness(member: &Watched) -> Result<(), String> {
+    let monitor = member.0.clone();
+    health::checked(member.2.clone(), move || member_ready(&monitor)).await
 }
 
 #[derive(Serialize)]
@@ -96,7 +84,7 @@ async fn status(State(member): State<Watched>) -> Response {
 }
 
 async fn show_metrics(State(member): State<Watched>) -> Response {
-    let is_ready = settled(|| readiness(&member)).await.is_ok();
+    let is_ready = readiness(&member).await.is_ok();
     let status = member.status().await;
     let figures = status.as_ref().map(|it| it.figures().clone()).unwrap_or_default();
     metrics::answer(metrics::Node { is_up: status.is_some(), is_ready, status: None, figures })

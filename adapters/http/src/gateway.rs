@@ -25,10 +25,12 @@ use axum::routing::{get, post, put};
 use futures_util::StreamExt as _;
 use quorate::id::GroupId;
 use quorate::lease::Table;
+use quorate_host::__private::{Probe, Target};
 use quorate_host::client::session::KnownGroup;
 use quorate_host::group::cluster::directory::{DIRECTORY, Directory};
 use quorate_host::service::data::Beside;
 use quorate_host::tls::{Guest, Identity, Role};
+use quorate_tokio::__private::probe;
 use quorate_tokio::{Asker, Failure, Handle};
 use std::sync::Arc;
 use std::time::Duration;
@@ -139,6 +141,7 @@ pub struct Gateway {
     /// Set if the group is the directory of a cluster.
     pub(crate) directory: Option<Handle<Directory>>,
     pub(crate) asker: Asker,
+    pub(crate) probe: Arc<Probe>,
     identity: Option<Identity>,
     /// Whether it serves only the group of the first node.
     is_bound: bool,
@@ -183,6 +186,13 @@ impl Gateway {
             directory: (group == DIRECTORY)
                 .then(|| Handle::sharing(nodes, group, within, identity.clone(), known.clone()))
                 .transpose()?,
+            probe: probe(Target {
+                nodes: nodes.to_vec(),
+                group,
+                identity: identity.clone(),
+                known: known.clone(),
+                monitor: None,
+            }),
             asker: Asker::new(identity.clone()).sharing(known),
             identity,
             is_bound: false,

@@ -1,7 +1,5 @@
 //! `/livez` and `/readyz`: whether to restart the node, and whether to send it clients.
 
-mod voters;
-
 use crate::gateway::Gateway;
 use crate::metrics;
 use crate::node::{self, Row};
@@ -9,30 +7,14 @@ use crate::shared::Shared;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
-use futures_util::future::join;
-use quorate::id::GroupId;
-use quorate::lease::Name;
 use quorate_host::clock::Pulse;
-use quorate_host::group::cluster::directory;
-use quorate_host::observer::health::Readiness;
-use quorate_host::service::lease::Query;
 use quorate_host::tls;
-use quorate_host::wire::diagnostics;
+use quorate_tokio::__private::call;
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
 /// For how long the event loop of a living node may take no turn.
 const SILENCE: Duration = Duration::from_secs(10);
-/// How long the group has to confirm a read.
-const READ: Duration = Duration::from_secs(3);
-/// How long a node may check whether it is ready.
-const CHECK: Duration = Duration::from_secs(6);
-/// For how long the answers of the other voters count.
-const HEARD: Duration = Duration::from_secs(1);
-/// The first and the longest pause before a node that checks is asked again.
-const PAUSES: [Duration; 2] = [Duration::from_millis(5), Duration::from_millis(400)];
-/// The most committed entries that a ready node may have left to apply.
-pub(crate) const LAG: u64 = 1_000;
 
 /// How a gateway looks at the nodes. No kind of request waits for another kind.
 #[derive(Clone, Debug, Default)]
@@ -40,7 +22,6 @@ pub(crate) struct Health {
     pulse: Option<Pulse>,
     live: Shared<Result<(), String>>,
     ready: Shared<Result<(), String>>,
-    voters: Shared<Result<(), String>>,
     pub(crate) status: Shared<Vec<Row>>,
     pub(crate) metrics: Shared<metrics::Node>,
 }
@@ -87,57 +68,15 @@ pub(crate) async fn ready(State(gateway): State<Gateway>) -> Response {
 
 /// Whether the node and a quorum can store, and the group serves the requests of this gateway.
 pub(crate) async fn readiness(gateway: &Gateway) -> Result<(), String> {
-    let check = async {
-        settled(|| ask_ready(gateway)).await?;
-        // A node may hear its leader and not reach it. A read takes the way of a write, needs a quorum, and stores nothing.
-        let read = Query::One { scope: Name::new("readyz").map_err(|it| it.to_string())? };
-        let read = async {
-            match &gateway.directory {
-                Some(it) => it
-                    .within(READ)
-                    .read(directory::Query::After(GroupId::new(u64::MAX)))
-                    .await
-                    .map(drop),
-                None => gateway.leases.within(READ).read(read).await.map(drop),
-            }
-        };
-        let voters = gateway.health.voters.not_older(HEARD, voters::can_store(gateway));
-        let (confirmed, stored) = join(read, voters).await;
-        confirmed.map_err(|failure| format!("the group confirms no read: {failure}")).and(stored)
-    };
-    gateway.health.ready.get(check).await
+    let probe = Arc::clone(&gateway.probe);
+    checked(gateway.health.ready.clone(), move || probe.ready()).await
 }
 
-async fn ask_ready(gateway: &Gateway) -> Readiness {
-    let Gateway { asker, node, group, .. } = gateway;
-    let own = asker.answer(node, *group, node::PATIENCE, diagnostics::READY).await;
-    // A node of an older version has only its status.
-    let own = own.map(|text| Readiness::read(&text)).unwrap_or_default();
-    let why = match asker.status(node, *group, node::PATIENCE).await {
-        Err(failure) => failure.to_string(),
-        // A node of a cluster may have no replica of the directory.
-        Ok(status) if status.leader.is_none() && status.role != "none" => {
-            "the node knows no leader: it is cut off, or the group has no quorum".to_owned()
-        }
-        Ok(status) if status.lag > LAG => {
-            format!("the node has {} committed entries left to apply", status.lag)
-        }
-        Ok(_) => return own,
-    };
-    own.and(Readiness::NotReady(why))
-}
-
-/// Asks a node again and again while it checks whether it is ready.
-pub(crate) async fn settled<F: Future<Output = Readiness>>(
-    ask: impl Fn() -> F,
+/// Runs a check that blocks, or shares the one that is under way. A client that hangs up does not end it, so only one runs at a time.
+pub(crate) async fn checked(
+    last: Shared<Result<(), String>>,
+    check: impl FnOnce() -> Result<(), String> + Send + 'static,
 ) -> Result<(), String> {
-    let (began, [mut pause, longest]) = (Instant::now(), PAUSES);
-    loop {
-        match ask().await {
-            Readiness::Checking(_) if began.elapsed() < CHECK => sleep(pause).await,
-            Readiness::Checking(why) | Readiness::NotReady(why) => return Err(why),
-            _ => return Ok(()),
-        }
-        pause = longest.min(pause * 2);
-    }
+    let check = async { call(|| Ok(check())).await.map_err(|it| it.to_string())? };
+    last.to_its_end(check).await.map_err(|it| it.to_string())?
 }

@@ -125,9 +125,5 @@ fn reason(failure: Failure) -> String {
 pub(crate) async fn figures(asker: &Asker, address: &str, group: GroupId) -> BTreeMap<String, u64> {
     let text =
         asker.answer(address, group, PATIENCE, diagnostics::FIGURES).await.unwrap_or_default();
-    let figure = |line: &str| {
-        let (name, value) = line.split_once(' ')?;
-        Some((name.to_owned(), value.parse().ok()?))
-    };
-    text.lines().filter_map(figure).collect()
+    quorate_host::__private::figures_in(&text)
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
+use tokio::task::JoinError;
 use tokio::time::Instant;
 
 /// The result of the last look, and when it ended. Clones share it.
@@ -19,6 +20,25 @@ impl<T: Clone> Shared<T> {
     /// The result of the look that is under way, or else of this one.
     pub(crate) async fn get(&self, look: impl Future<Output = T>) -> T {
         self.not_older(Duration::ZERO, look).await
+    }
+
+    /// As [`get`](Self::get), but a look that has begun goes on if its future is dropped.
+    pub(crate) async fn to_its_end(
+        self,
+        look: impl Future<Output = T> + Send + 'static,
+    ) -> Result<T, JoinError>
+    where
+        T: Send + 'static,
+    {
+        let (arrived, mut last) = (Instant::now(), self.0.lock_owned().await);
+        if let Some((_, result)) = last.as_ref().filter(|it| it.0 > arrived) {
+            return Ok(result.clone());
+        }
+        let look = async move {
+            let result = look.await;
+            last.insert((Instant::now(), result)).1.clone()
+        };
+        tokio::spawn(look).await
     }
 
     /// As [`get`](Self::get), but also the result of a look that has ended less than `age` ago.

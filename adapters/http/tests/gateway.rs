@@ -6,6 +6,8 @@ mod connections;
 mod grants;
 #[path = "gateway/names.rs"]
 mod names;
+#[path = "gateway/readiness.rs"]
+mod readiness;
 
 use quorate_host::config::{Config, settings::Settings};
 use quorate_host::server::Builder;

@@ -68,7 +68,7 @@ mod sockets;
 mod workers;
 
 pub use client::group::recovery::{recover, restore};
-pub use client::group::{Group, changes::Changes};
+pub use client::group::{Group, changes::Changes, service::Applied};
 #[doc(hidden)]
 pub use client::mismatch::tls_mismatch;
 pub use client::{Client, ask, council};
@@ -81,6 +81,7 @@ pub use quorate;
 pub use quorate::Position;
 pub use quorate::id::{GroupId, NodeId};
 pub use quorate_host;
+pub use quorate_host::client::Metrics;
 pub use quorate_host::client::changes::{Change, Mode};
 pub use quorate_host::client::guarantee::{Guarantee, Read};
 pub use quorate_host::client::join::NotJoined;
@@ -110,5 +111,5 @@ pub use {
 /// For the other crates of this repository. It may change with every version.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::client::group::{handle, recovery::groups};
+    pub use crate::client::group::{handle, recovery::groups, service::probe};
 }

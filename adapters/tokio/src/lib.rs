@@ -81,6 +81,7 @@ pub use client::group::Group;
 pub use client::handle::{Handle, SESSIONS};
 pub use client::lease::{Lease, Watch};
 pub use client::recovery::{recover, restore};
+pub use client::service::Applied;
 #[cfg(not(quorate_without_legacy))]
 #[doc(hidden)]
 #[allow(deprecated)]
@@ -90,6 +91,7 @@ pub use quorate;
 pub use quorate::Position;
 pub use quorate::id::{GroupId, NodeId};
 pub use quorate_host;
+pub use quorate_host::client::Metrics;
 pub use quorate_host::client::changes::{Change, Mode};
 pub use quorate_host::client::guarantee::{Guarantee, Read};
 pub use quorate_host::client::join::NotJoined;
@@ -117,3 +119,9 @@ pub use {
     quorate_host::config::Config,
     quorate_host::service::{Service, codec::Serde},
 };
+
+/// For the other crates of this repository. It may change with every version.
+#[doc(hidden)]
+pub mod __private {
+    pub use {crate::client::blocking::call, quorate_std::__private::probe};
+}

@@ -3,7 +3,8 @@
 use super::group::{Router, WITHIN};
 use super::links::PATIENCE;
 use super::members::NO_LEADER;
-use super::session::{Failure, Heard, answer_to};
+use super::session::{Failure, Heard, answer_to, status_in};
+use crate::group::council::Monitor;
 use crate::wire::diagnostics::{DEGRADED, named_in, request_under};
 use crate::wire::frame;
 use crate::wire::protocol::{Ask, Reply, ReplyBody};
@@ -32,6 +33,15 @@ pub enum Change {
     Members(Vec<NodeId>),
     /// The node works in this mode.
     Mode(Mode),
+    /// Raft's term, or its leader. A node that loses leadership and wins it again has a higher term, so a task that runs on the
+    /// leader only learns that another may have worked meanwhile.
+    #[non_exhaustive]
+    Term {
+        /// The term, which has at most one leader.
+        term: u64,
+        /// That leader. `None` if the node knows of none, or no longer follows it.
+        leader: Option<NodeId>,
+    },
 }
 
 /// Whether a node has a quorum.
@@ -53,7 +63,7 @@ pub enum Mode {
 
 /// The answers to a tracker's questions, or what has happened instead.
 #[doc(hidden)]
-pub type Answers = Result<[ReplyBody<(), ()>; 2], Heard<Reply<(), ()>>>;
+pub type Answers = Result<[ReplyBody<(), ()>; 3], Heard<Reply<(), ()>>>;
 
 /// Remembers what was told last. The runtime sends the [questions](Self::questions) to one [node](Self::node) again and again.
 #[doc(hidden)]
@@ -66,9 +76,11 @@ pub struct Tracker {
     within: Duration,
     /// When a node last answered, counted from the beginning of the wait.
     answered_at: Duration,
-    /// The members, the leader and the mode: what the node has said last, and what was told.
-    said: [Option<Change>; 3],
-    told: [Option<Change>; 3],
+    /// The members, the leader, the mode and the term: what the node has said last, and what was told.
+    said: [Option<Change>; 4],
+    told: [Option<Change>; 4],
+    /// The last entry that the node has applied, until it is taken.
+    applied: Option<u64>,
 }
 
 impl Tracker {
@@ -93,30 +105,40 @@ impl Tracker {
             answered_at: Duration::ZERO,
             said: Default::default(),
             told: Default::default(),
+            applied: None,
         })
     }
 
     /// Begins a wait for a change.
-    pub const fn begin(&mut self) {
+    pub fn begin(&mut self) {
+        // A task acts on a term, so only a new answer tells one.
+        self.said[3].clone_from(&self.told[3]);
         self.answered_at = Duration::ZERO;
     }
 
-    /// The address of the node to ask, its group, and how long to wait for both answers.
+    /// The address of the node to ask, its group, and how long to wait for all answers.
     #[must_use]
     pub fn node(&self) -> (&str, GroupId, Duration) {
         let longest = if self.nodes.len() > 1 { PATIENCE } else { WITHIN };
         (self.nodes.first().map_or("", String::as_str), self.group, self.within.min(longest))
     }
 
-    /// The frames of two requests. Send the second when the first is answered.
+    /// The frames of three requests. Send each when the one before is answered.
     ///
     /// # Errors
     /// As [`frame::encode`].
-    pub fn questions(&self) -> Result<[Vec<u8>; 2], frame::Error> {
+    pub fn questions(&self) -> Result<[Vec<u8>; 3], frame::Error> {
         Ok([
             super::session::request(self.group, Ask::Members)?,
             request_under(DEGRADED, self.group)?,
+            super::session::request(self.group, Ask::Status)?,
         ])
+    }
+
+    /// Whether the next questions go to the node that has given these answers, so that its connection can stay.
+    #[must_use]
+    pub const fn stays(answers: &[ReplyBody<(), ()>; 3]) -> bool {
+        !matches!(answers, [ReplyBody::NotLeader { leader: Some(_) }, ..])
     }
 
     /// Takes their answers, `elapsed` after the wait began. After an `Err` in `heard` the runtime must connect anew.
@@ -125,7 +147,7 @@ impl Tracker {
     /// [`Failure`] if no node has listed the members for the timeout of the handle.
     pub fn hear(&mut self, heard: Answers, elapsed: Duration) -> Result<(), Failure> {
         // A node of a cluster that has no replica of the group names one that has.
-        if let Ok([ReplyBody::NotLeader { leader: Some((_, address)) }, _]) = &heard {
+        if let Ok([ReplyBody::NotLeader { leader: Some((_, address)) }, ..]) = &heard {
             self.nodes.retain(|it| it != address);
             self.nodes.truncate(quorate::id::Members::MOST);
             self.nodes.insert(0, address.clone());
@@ -146,7 +168,7 @@ impl Tracker {
         if elapsed.saturating_sub(self.answered_at) < self.within { Ok(()) } else { Err(failure) }
     }
 
-    fn note(&mut self, [members, mode]: [ReplyBody<(), ()>; 2]) -> Result<(), Failure> {
+    fn note(&mut self, [members, mode, status]: [ReplyBody<(), ()>; 3]) -> Result<(), Failure> {
         let all = super::admin::members_in(members)?;
         let leader = all.iter().find(|it| it.role == "leader").map(|it| NodeId::new(it.node));
         let members = all.iter().filter(|it| it.role != "none").map(|it| NodeId::new(it.node));
@@ -155,8 +177,17 @@ impl Tracker {
         members.dedup();
         let mode = named_in(mode).map_or(Mode::WithQuorum, |_| Mode::WithoutQuorum);
         let mode = self.has_mode.then_some(Change::Mode(mode));
-        self.said = [Some(Change::Members(members)), Some(Change::Leader(leader)), mode];
+        let status = status_in(status)?;
+        let term = Change::Term { term: status.term, leader: status.leader.map(NodeId::new) };
+        self.applied = Some(status.applied);
+        self.said =
+            [Some(Change::Members(members)), Some(Change::Leader(leader)), mode, Some(term)];
         Ok(())
+    }
+
+    /// The last entry that the node has applied, as far as it has said.
+    pub const fn take_applied(&mut self) -> Option<u64> {
+        self.applied.take()
     }
 
     /// The next change that was not told yet.
@@ -165,5 +196,32 @@ impl Tracker {
             self.said.iter().zip(&mut self.told).find(|(said, told)| *said != *told)?;
         told.clone_from(said);
         said.clone()
+    }
+}
+
+/// Remembers up to which entry a stream has said that its node has applied.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Progress {
+    /// Takes the place of a [`Tracker`] for a member of a council.
+    pub monitor: Option<Monitor>,
+    told: Option<u64>,
+}
+
+impl Progress {
+    /// The pause before the node is asked again.
+    pub const PAUSE: Duration = Duration::from_millis(20);
+
+    /// For a handle.
+    #[must_use]
+    pub fn new(router: &Router) -> Self {
+        Self { monitor: router.monitor.clone(), told: None }
+    }
+
+    /// Whether to tell this entry.
+    pub fn rises_to(&mut self, applied: u64) -> bool {
+        let rises = Some(applied) > self.told;
+        self.told = self.told.max(Some(applied));
+        rises
     }
 }

@@ -7,6 +7,7 @@ pub mod degraded;
 #[doc(hidden)]
 pub mod group;
 pub mod guarantee;
+pub(crate) mod health;
 #[doc(hidden)]
 pub mod hybrid_cluster;
 pub(crate) mod identities;
@@ -20,4 +21,5 @@ pub mod session;
 pub mod signed;
 pub(crate) mod waiting;
 
+pub use health::Metrics;
 pub use identities::{NoAnswer, identities};

@@ -61,6 +61,9 @@ pub const CENSUS: u64 = u64::MAX - 1_050;
 /// The number of the request whether the node is ready. [`Readiness::read`](crate::observer::health::Readiness::read) reads the answer.
 pub const READY: u64 = u64::MAX - 1_100;
 
+/// The number of a linearizable read without a query. Only a leader takes it, and answers as a ready node does under [`READY`].
+pub(crate) const CONFIRM: u64 = u64::MAX - 1_150;
+
 /// The first of the 64 numbers, downwards, of requests to [hand leadership over](crate::wire::transfer).
 pub(crate) const TRANSFER: u64 = u64::MAX - 2_000;
 
@@ -94,6 +97,7 @@ pub(crate) enum Question {
     Status,
     Trouble,
     Ready,
+    Confirm,
     Figures,
     Unused,
     Degraded,
@@ -113,6 +117,7 @@ impl Question {
         match number {
             NUMBER => Self::Trouble,
             READY => Self::Ready,
+            CONFIRM => Self::Confirm,
             FIGURES => Self::Figures,
             UNUSED => Self::Unused,
             DEGRADED => Self::Degraded,

@@ -29,18 +29,18 @@ use tempfile::TempDir;
 
 const LONG: Duration = Duration::from_secs(60);
 const SHORT: Duration = Duration::from_millis(300);
-const CLERK: u64 = 7;
-const OPERATOR: u64 = 8;
+pub(crate) const CLERK: u64 = 7;
+pub(crate) const OPERATOR: u64 = 8;
 
-fn keys(who: u64) -> Keys {
+pub(crate) fn keys(who: u64) -> Keys {
     Keys::from_seed(&[who as u8; 32])
 }
 
-fn tea() -> String {
+pub(crate) fn tea() -> String {
     "tea".to_owned()
 }
 
-fn address() -> String {
+pub(crate) fn address() -> String {
     free_addresses(1)[0].to_string()
 }
 
@@ -103,18 +103,18 @@ impl Site {
     }
 }
 
-fn refusal<T: std::fmt::Debug>(outcome: Result<T, Failure>) -> String {
+pub(crate) fn refusal<T: std::fmt::Debug>(outcome: Result<T, Failure>) -> String {
     match outcome {
         Err(Failure::Refused(why)) => why,
         other => panic!("{other:?}"),
     }
 }
 
-fn state(shop: &Group<Shop>) -> (i64, i64) {
+pub(crate) fn state(shop: &Group<Shop>) -> (i64, i64) {
     shop.read(tea(), Guarantee::Linearizable).unwrap().answer
 }
 
-fn until(mut holds: impl FnMut() -> bool) {
+pub(crate) fn until(mut holds: impl FnMut() -> bool) {
     let began = Instant::now();
     while !holds() {
         assert!(began.elapsed() < LONG);
@@ -134,7 +134,7 @@ fn has_members(shop: &Group<Shop>, ids: &[u64]) {
 }
 
 /// A new member may first have to catch up, and on a busy machine another one may be elected at any time.
-fn hands_over(shop: &Group<Shop>, to: u64) {
+pub(crate) fn hands_over(shop: &Group<Shop>, to: u64) {
     let to = NodeId::new(to);
     until(|| shop.transfer_leadership(to).is_ok() && stands(shop, &Change::Leader(Some(to))));
 }
@@ -340,6 +340,8 @@ fn a_council_orders_commands_of_every_class_and_says_why_its_members_are_fixed()
         assert_eq!(shop.propose(command), Ok(true));
     }
     assert_eq!(state(&shop), (4, 1));
+    crate::service::is_watched(&nodes[0], &shop, Visit);
+    assert!(refusal(shop.backup(site.folder.path().join("backup"))).contains("PBFT alone"));
     assert!(refusal(shop.read(tea(), Guarantee::Lease)).contains("no reads by lease"));
     assert!(refusal(shop.remove_member(NodeId::new(1))).contains("call every command critical"));
     assert!(refusal(shop.transfer_leadership(NodeId::new(1))).contains("take turns"));

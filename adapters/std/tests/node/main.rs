@@ -16,6 +16,7 @@ mod hybrid;
 mod identity;
 mod long_state;
 mod members;
+mod service;
 mod without_quorum;
 
 #[path = "../../../host/tests/ports/mod.rs"]

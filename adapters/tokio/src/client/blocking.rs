@@ -32,7 +32,7 @@ impl Pool {
 }
 
 /// Runs a call of the blocking client. It goes on if the future is dropped.
-pub(crate) async fn call<T: Send + 'static>(
+pub async fn call<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
 ) -> Result<T, Failure> {
     let failed = |why| Err(Failure::Refused(format!("the call has not ended: {why}; see the log")));

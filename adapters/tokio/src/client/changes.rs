@@ -7,9 +7,10 @@ use quorate_host::client::session::{Failure, Heard, Trouble};
 use quorate_host::service::application::Application;
 use quorate_host::tls::Identity;
 use quorate_host::wire::protocol::{Reply, ReplyBody};
+use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// The changes that one node notices. The first ones say how things stand: the members, the leader and the mode.
+/// The changes that one node notices. The first ones say how things stand: the members, the leader, the mode and the term.
 ///
 /// It asks the node every 50 ms while you wait. So it tells the newest state, and may leave out one that has already passed.
 ///
@@ -48,13 +49,22 @@ impl Changes {
     /// [`Failure`] if no node has answered for the timeout of the handle, as after the end of its node. You may call this again. A group
     /// with PBFT alone refuses.
     pub async fn next(&mut self) -> Result<Change, Failure> {
+        self.wait(Tracker::PAUSE, Tracker::take).await
+    }
+
+    /// Asks the node after each pause, until there is something to take.
+    pub(super) async fn wait<T>(
+        &mut self,
+        pause: Duration,
+        take: fn(&mut Tracker) -> Option<T>,
+    ) -> Result<T, Failure> {
         let (tracker, began) = (self.tracker.as_mut().map_err(|it| it.clone())?, Instant::now());
         tracker.begin();
         loop {
-            if let Some(change) = tracker.take() {
+            if let Some(change) = take(tracker) {
                 return Ok(change);
             }
-            sleep(Tracker::PAUSE).await;
+            sleep(pause).await;
             let heard = ask(tracker, &mut self.connection, self.identity.as_ref()).await;
             tracker.hear(heard, began.elapsed())?;
         }
@@ -68,19 +78,19 @@ async fn ask(
 ) -> Answers {
     let (address, group, within) = tracker.node();
     let (until, lost) = (Instant::now() + within, |error| Heard::Lost(Trouble::lost(&error)));
-    // The connection is put back only after both answers, so no late answer is taken for another.
+    // The connection is put back only after all answers, so no late answer is taken for another.
     let mut connection = match kept.take() {
         Some(it) => it,
         None => {
             Connection::open(address, group, until, identity).await.map_err(Heard::NotReached)?.0
         }
     };
-    let mut answers = [ReplyBody::Unknown, ReplyBody::Unknown];
+    let mut answers = [const { ReplyBody::Unknown }; 3];
     for (question, answer) in tracker.questions().map_err(lost)?.iter().zip(&mut answers) {
         connection.write(question, until).await.map_err(lost)?;
         let reply: Option<Reply<(), ()>> = connection.reply(until).await.map_err(lost)?;
         *answer = reply.ok_or(Heard::Nothing)?.body;
     }
-    *kept = Some(connection);
+    *kept = Tracker::stays(&answers).then_some(connection);
     Ok(answers)
 }

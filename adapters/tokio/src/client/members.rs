@@ -107,7 +107,7 @@ impl<A: Application> Node<Hosted<A>> {
     /// The handle for the commands and queries of the application. It sends a request to this node first.
     #[must_use]
     pub fn group(&self) -> Group<A> {
-        Group::new(Router::new(self.contact.clone()), self.handle())
+        Group::new(Router::new(self.contact.clone()).watching(self.monitor()), self.handle())
     }
 
     /// Starts a node that founds no group, but joins that of the member at this address. A node that has joined before just starts.

@@ -13,6 +13,7 @@ pub(crate) mod lease;
 mod members;
 pub(crate) mod recovery;
 mod secure;
+pub(crate) mod service;
 mod session;
 mod shared;
 mod stream;

@@ -11,6 +11,7 @@ mod group;
 mod hybrid;
 mod leases;
 mod members;
+mod service;
 mod shop;
 mod sizes;
 mod tally;

@@ -3,6 +3,7 @@
 //! A [`Router`] says which way a command or a read takes. A [`Procedure`] has the steps of a request about the members.
 
 mod contact;
+pub(crate) mod directory;
 mod procedure;
 mod request;
 
@@ -18,7 +19,7 @@ use super::signed::Caller;
 use super::{NoAnswer, identities};
 use crate::clock::Clock;
 use crate::config::{GroupSetup, council, hybrid};
-use crate::group::council::Permit;
+use crate::group::council::{Monitor, Permit};
 use crate::service::application::{Application, Class, Command, Hosted, Response};
 use crate::signing::{Keys, PublicKey, nonce};
 use crate::tls::Identity;
@@ -37,6 +38,8 @@ pub const SIGNED_WITHIN: Duration = Duration::from_secs(30);
 pub const SESSIONS: usize = 16;
 
 const NO_KEYS: &str = "this request must be signed, because members of the group may lie; call `signed_by` with the key of a client";
+const NO_SESSION: &str = "a signed command has no session that could remember a key; put an id into the command, let `apply` ignore \
+    an id that it has seen, and use `propose`";
 const NO_LIARS: &str = "the group tolerates only crashes, so its members sign nothing; found it with `tolerates = \"byzantine\"`";
 
 /// The group of a handle, its keys and its timeout.
@@ -47,6 +50,8 @@ pub struct Router {
     client: Option<(Arc<Keys>, Arc<[ClientId]>)>,
     operator: Option<Arc<Keys>>,
     within: Option<Duration>,
+    /// Asks the handle's own node, if that is a member of a council.
+    pub(super) monitor: Option<Monitor>,
 }
 
 /// How a runtime sends a command. It passes the response of a session to [`response`].
@@ -84,7 +89,19 @@ impl Router {
     /// For the handle of a node.
     #[must_use]
     pub fn new(contact: Contact) -> Self {
-        Self { contact: Arc::new(contact), client: None, operator: None, within: None }
+        Self {
+            contact: Arc::new(contact),
+            client: None,
+            operator: None,
+            within: None,
+            monitor: None,
+        }
+    }
+
+    /// The same, with the monitor of that node.
+    #[must_use]
+    pub fn watching(self, monitor: Monitor) -> Self {
+        Self { monitor: self.contact.council.is_some().then_some(monitor), ..self }
     }
 
     /// For a program that runs no node.
@@ -267,6 +284,17 @@ impl Router {
         };
         self.may_command(self.client(0)?.1)?;
         Ok(CommandWay::Signed(request.and_then(response)))
+    }
+
+    /// A command that is sent under a key, in a session and so to Raft's leader.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if it must be signed.
+    pub fn keyed<A: Application>(&self, command: A::Command) -> Result<Command<A>, Failure> {
+        match self.command::<A>(command)? {
+            CommandWay::Quorum(it) | CommandWay::Anyway(it) => Ok(it),
+            CommandWay::Signed(_) => refused(NO_SESSION),
+        }
     }
 
     /// The way of a query that gives this guarantee.

@@ -150,6 +150,10 @@ impl<S: Service> Driver<S> {
                 return;
             }
             Ask::Status => match Question::under(from.1) {
+                Question::Confirm => {
+                    self.reading.insert(group);
+                    return self.member(group, io).into_iter().for_each(|mut it| it.confirm(from));
+                }
                 Question::Transfer(it) => self.transfer(group, it, io).unwrap_or(ReplyBody::NotLeader { leader: None }),
                 other => self.diagnose(group, other, io),
             },
@@ -180,7 +184,7 @@ impl<S: Service> Driver<S> {
     ) {
         let is_placed = self.placement(group).is_some();
         let is_of_group = match Question::under(from.1) {
-            Question::Backup | Question::Transfer(_) => true,
+            Question::Backup | Question::Confirm | Question::Transfer(_) => true,
             Question::Export => S::IS_DETACHED,
             _ => false,
         };

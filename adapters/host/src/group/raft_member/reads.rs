@@ -1,6 +1,7 @@
 //! Linearizable reads. All that are collected have arrived before the replica begins its next read, so that one confirms them.
 
 use super::{BodyIn, Caller, Clients, CommandIn, NodeView, RaftMember, encode_reply};
+use crate::observer::health::Readiness;
 use crate::wire::protocol::{Ask, ReplyBody};
 use quorate::id::{GroupId, Index};
 use quorate::raft::Read;
@@ -11,6 +12,8 @@ pub(crate) enum Reading<C, Q> {
     Query(Q),
     /// The whole state.
     Backup,
+    /// Only the proof that this node leads a quorum.
+    Nothing,
     /// A request for a group that the node does not have. This group is the directory, which tells whether that exists.
     Lookup(GroupId, Box<Ask<C, Q>>),
 }
@@ -56,6 +59,15 @@ impl<N: NodeView> RaftMember<N> {
         self.0.clients().collected.push((from, what));
     }
 
+    /// Collects a read without a query. A follower names the leader instead, because a client's commands must reach that too.
+    pub(crate) fn confirm(&mut self, from: Caller) {
+        if self.0.replica().raft().leads() {
+            self.read(from, Reading::Nothing);
+        } else {
+            self.0.reply(from, self.redirection());
+        }
+    }
+
     /// Answers a query from a state with this entry, which the replica has applied.
     #[inline]
     pub(crate) fn answer(&mut self, from: Caller, query: N::Query, after: Index) {
@@ -71,6 +83,9 @@ impl<N: NodeView> RaftMember<N> {
         while let Some((_, from, what)) = self.0.clients().next_read(last) {
             match what {
                 Reading::Query(query) => self.answer(from, query, Index::ZERO),
+                Reading::Nothing => {
+                    self.0.reply(from, ReplyBody::Busy(Readiness::Ready.into_answer()))
+                }
                 Reading::Backup => self.begin_backup(from),
                 Reading::Lookup(group, ask) => lookups.push((group, from, *ask)),
             }

@@ -9,9 +9,9 @@ use quorate_host::tls::Identity;
 use quorate_host::wire::frame::Kind;
 use quorate_host::wire::protocol::{Reply, ReplyBody};
 use std::thread;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-/// The changes that one node notices. The first ones say how things stand: the members, the leader and the mode.
+/// The changes that one node notices. The first ones say how things stand: the members, the leader, the mode and the term.
 ///
 /// `next` waits for a change, however long that takes, and asks the node every 50 ms meanwhile. So it tells the newest state, and may
 /// leave out one that has already passed.
@@ -52,6 +52,17 @@ impl Iterator for Changes {
     type Item = Result<Change, Failure>;
 
     fn next(&mut self) -> Option<Self::Item> {
+        self.wait(Tracker::PAUSE, Tracker::take)
+    }
+}
+
+impl Changes {
+    /// Asks the node after each pause, until there is something to take.
+    pub(super) fn wait<T>(
+        &mut self,
+        pause: Duration,
+        take: fn(&mut Tracker) -> Option<T>,
+    ) -> Option<Result<T, Failure>> {
         let tracker = match &mut self.tracker {
             Ok(tracker) => tracker,
             Err(refusal) => return refusal.take().map(Err),
@@ -59,10 +70,10 @@ impl Iterator for Changes {
         let began = Instant::now();
         tracker.begin();
         loop {
-            if let Some(change) = tracker.take() {
+            if let Some(change) = take(tracker) {
                 return Some(Ok(change));
             }
-            thread::sleep(Tracker::PAUSE);
+            thread::sleep(pause);
             let heard = ask(tracker, &mut self.connection, self.identity.as_ref());
             if let Err(failure) = tracker.hear(heard, began.elapsed()) {
                 return Some(Err(failure));
@@ -74,18 +85,18 @@ impl Iterator for Changes {
 fn ask(tracker: &Tracker, kept: &mut Option<Connection>, identity: Option<&Identity>) -> Answers {
     let (address, group, within) = tracker.node();
     let (until, lost) = (Instant::now() + within, |error| Heard::Lost(Trouble::lost(&error)));
-    // The connection is put back only after both answers, so no late answer is taken for another.
+    // The connection is put back only after all answers, so no late answer is taken for another.
     let mut connection = match kept.take() {
         Some(it) => it,
         None => Connection::open(address, group, until, identity).map_err(Heard::NotReached)?.0,
     };
-    let mut answers = [ReplyBody::Unknown, ReplyBody::Unknown];
+    let mut answers = [const { ReplyBody::Unknown }; 3];
     for (question, answer) in tracker.questions().map_err(lost)?.iter().zip(&mut answers) {
         connection.write(question, until).map_err(lost)?;
         let reply: Option<Reply<(), ()>> =
             connection.read(Kind::Reply, group, until).map_err(lost)?;
         *answer = reply.ok_or(Heard::Nothing)?.body;
     }
-    *kept = Some(connection);
+    *kept = Tracker::stays(&answers).then_some(connection);
     Ok(answers)
 }

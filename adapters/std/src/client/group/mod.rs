@@ -6,6 +6,7 @@ mod hybrid;
 mod members;
 mod pool;
 pub(crate) mod recovery;
+pub(crate) mod service;
 mod signer;
 
 use super::Client;
@@ -119,7 +120,7 @@ impl Node {
                 type_name::<A>()
             )));
         }
-        Ok(Group::new(Router::new(self.contact.clone())))
+        Ok(Group::new(Router::new(self.contact.clone()).watching(self.monitor())))
     }
 }
 

@@ -130,6 +130,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             }
             Ask::Status if self.member(io).gives_backup(from) => return,
             Ask::Status => match Question::under(number) {
+                Question::Confirm => return self.member(io).confirm(from),
                 Question::Transfer(asked) => self.transfer(now, asked, io),
                 other => self.diagnose(now, other, number, io),
             },

@@ -1,0 +1,86 @@
+//! `/readyz` beside a node that has no leases, and beside one that cannot reach its leader.
+
+use quorate_host::__private::{Probe, Target};
+use quorate_host::client::session::KnownGroup;
+use quorate_host::wire::diagnostics::{READY, request_under};
+use quorate_host::wire::protocol::{Ask, ReplyBody, Status};
+use quorate_http::{Gateway, serve};
+use quorate_tokio::{
+    Application, Builder, Failure, Group, GroupId, GroupSetup, Node, NodeId, Position,
+};
+use std::time::Duration;
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::{TcpListener, TcpStream};
+
+#[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
+struct Nothing;
+
+impl Application for Nothing {
+    type Command = ();
+    type Response = ();
+    type Query = ();
+    type Answer = ();
+
+    fn apply(&mut self, _: Position, (): &()) {}
+    fn answer(&self, (): &()) {}
+}
+
+#[tokio::test]
+async fn the_node_of_an_application_is_ready_and_has_metrics() {
+    let (folder, long) = (tempfile::tempdir().unwrap(), Duration::from_secs(60));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address =
+        std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+    let config = GroupSetup::new().member(1, &address).node(1, folder.path()).build().unwrap();
+    let node = Node::run(Builder::raft_application(config)).await.unwrap();
+    let group: Group<Nothing> = node.group();
+    group.within(long).propose(()).await.unwrap();
+    let http = listener.local_addr().unwrap();
+    tokio::spawn(serve(
+        listener,
+        Gateway::new(&[address], GroupId::new(1), long).unwrap().routes(),
+        10,
+    ));
+    let get = async |path| {
+        let mut stream = TcpStream::connect(http).await.unwrap();
+        let request = format!("GET {path} HTTP/1.1\r\nhost: {http}\r\nconnection: close\r\n\r\n");
+        stream.write_all(request.as_bytes()).await.unwrap();
+        super::rest_of(stream).await
+    };
+    assert!(get("/readyz").await.starts_with("HTTP/1.1 200"));
+    assert!(get("/metrics").await.contains("quorate_ready 1\n"));
+    node.shutdown().await.unwrap();
+    assert!(get("/readyz").await.starts_with("HTTP/1.1 503"));
+}
+
+/// The followers are healthy, and would answer a query.
+#[test]
+fn a_follower_that_cannot_reach_its_leader_is_not_ready() {
+    let nodes = ["follower", "another", "leader"].map(str::to_owned).to_vec();
+    let target = Target {
+        nodes,
+        group: GroupId::new(1),
+        identity: None,
+        known: KnownGroup::default(),
+        monitor: None,
+    };
+    let probe = Probe::new(target, |_, address, group, within, frame, _| {
+        let about_itself = [
+            request_under(READY, group),
+            quorate_host::client::session::request(group, Ask::Status),
+        ];
+        let status = r#"{"node": 1, "group": 1, "role": "follower", "term": 1, "leader": 3,
+            "first": 1, "last": 1, "durable": 1, "commit": 1, "applied": 1, "lag": 0}"#;
+        if address == "leader" {
+            Err(Failure::NoAnswer {
+                within,
+                nodes: vec![(address.to_owned(), "is blocked".to_owned())],
+            })
+        } else if about_itself.map(Result::unwrap).contains(&frame.unwrap()) {
+            Ok(ReplyBody::Status(serde_json::from_str::<Status>(status).unwrap()))
+        } else {
+            Ok(ReplyBody::NotLeader { leader: Some((NodeId::new(3), "leader".to_owned())) })
+        }
+    });
+    assert!(probe.ready().unwrap_err().contains("leader is blocked"));
+}
