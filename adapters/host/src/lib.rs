@@ -134,6 +134,8 @@ pub mod __private {
     pub use crate::group::cluster::anew::replica_in;
     pub use crate::group::running::{Prospect, check, named};
     pub use crate::server::builder::joining_through;
+    pub use crate::service::application::former::{read_former, write_former};
+    pub use crate::service::application::shape::check_upgrade;
     pub use crate::storage::unmerged::on_platform::merge_commands;
     pub use crate::wire::census::{Census, Condition, GroupHealth, Presence};
 

@@ -118,6 +118,13 @@ pub trait Service:
         Some(command)
     }
 
+    /// What a node tells its clients about the types of an application.
+    #[doc(hidden)]
+    #[must_use]
+    fn interface() -> Option<std::rc::Rc<[u8]>> {
+        None
+    }
+
     /// Whether microcontrollers in the group know this command. An entry that they do not know would stop them.
     fn is_for_boards(_: &Self::Command) -> bool {
         true

@@ -56,6 +56,7 @@ impl Lasting for OpenError {
             | Self::Aside(crate::storage::divergence::OpenError::Record)
             | Self::Recover(_)
             | Self::NotJoined
+            | Self::Application(_)
             | Self::Groups(_) => true,
         }
     }

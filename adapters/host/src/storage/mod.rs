@@ -17,6 +17,7 @@ pub mod open_files;
 pub mod platform;
 pub(crate) mod records;
 mod sealed;
+pub(crate) mod shape_file;
 #[doc(hidden)]
 pub mod shared_log;
 pub(crate) mod small_value;

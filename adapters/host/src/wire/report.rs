@@ -1,7 +1,8 @@
 //! What a node tells a client about its group: the identity, the members and where they are.
 //!
 //! The client asks under [`trouble::IDENTITY`](crate::wire::diagnostics::IDENTITY). The answer is [`ReplyBody::Busy`], so a client of any
-//! service can decode it. Its text is a [`Report`] in hexadecimal digits.
+//! service can decode it. Its text is a [`Report`] in hexadecimal digits, and then the interface of the service, which earlier
+//! releases neither send nor read.
 
 use super::protocol::ReplyBody;
 use crate::sorted::SortedMap;
@@ -36,9 +37,15 @@ pub(crate) struct Listed {
 
 impl Report {
     /// The answer that carries this report.
-    pub(crate) fn answer<R, A>(&self) -> ReplyBody<R, A> {
+    pub(crate) fn answer<R, A>(&self, interface: &[u8]) -> ReplyBody<R, A> {
         // Encoding into memory cannot fail.
-        ReplyBody::Busy(hex(&postcard::to_stdvec(self).unwrap_or_default()))
+        ReplyBody::Busy(hex(&postcard::to_stdvec(self).unwrap_or_default()) + &hex(interface))
+    }
+
+    /// The interface in an answer.
+    pub(crate) fn interface_in<R, A>(answer: &ReplyBody<R, A>) -> Option<Vec<u8>> {
+        let ReplyBody::Busy(text) = answer else { return None };
+        Some(postcard::take_from_bytes::<Self>(&unhex(text)?).ok()?.1.to_vec())
     }
 
     /// The report in an answer. `None` if the node does not know the question.

@@ -249,7 +249,7 @@ impl Router {
     pub fn caller(&self, nth: usize) -> Result<Caller, Failure> {
         let (keys, id) = self.client(nth)?;
         let caller = Caller::start(self.council()?, Arc::clone(keys), id, SIGNED_WITHIN.into());
-        let caller = caller.map_err(|it| Failure::Refused(it.to_string()))?;
+        let caller = caller.map_err(|it| Failure::Refused(it.to_string()))?.checking(true);
         Ok(if self.contact.hybrid.is_some() { caller.of_changing_members() } else { caller })
     }
 

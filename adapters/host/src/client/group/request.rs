@@ -3,6 +3,7 @@
 use super::{refused, unanswered};
 use crate::client::NoAnswer;
 use crate::client::session::Failure;
+use crate::client::signed::fit::MISFIT;
 use crate::group::council::{Answered, Asked, Said};
 use crate::group::hybrid::{Certified, Decided, Epoch};
 use crate::service::Service;
@@ -42,6 +43,10 @@ impl<T: 'static> SignedRequest<T> {
         asked: Option<Vec<u8>>,
         read: impl FnOnce(Signed) -> Result<T, Failure> + Send + 'static,
     ) -> Result<Self, Failure> {
+        let read = |it: Signed| match it.answer.strip_prefix(MISFIT) {
+            Some(why) => refused(&String::from_utf8_lossy(why)),
+            None => read(it),
+        };
         match asked.filter(|it| it.len() <= MOST_COMMAND) {
             Some(asked) => Ok(Self { kind, asked, read: Box::new(read) }),
             None => too_large(),

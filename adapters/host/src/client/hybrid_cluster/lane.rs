@@ -89,7 +89,7 @@ impl Lane {
     }
 
     /// Goes on with the council of this generation. A request that is under way keeps its number, so it takes effect once.
-    pub(super) fn follow(
+    pub(super) fn follow<S: Service>(
         &mut self,
         now: Now,
         (generation, mut council): (u32, Config),
@@ -109,7 +109,9 @@ impl Lane {
                 let first = now.wall.map_or(0, |it| it.as_micros());
                 let caller =
                     Caller::new(&council, Arc::clone(keys), client, first, Span::ZERO, seed);
-                caller.map(|it| self.caller = Some(it.of_changing_members()))
+                caller.map(|it| {
+                    self.caller = Some(it.of_changing_members().checking(S::IS_APPLICATION))
+                })
             }
         };
         match followed {

@@ -339,7 +339,9 @@ impl<S: Service<Command: Codec>> Client<S> {
             group => self.council_of(group, &lane),
         };
         match council {
-            Ok(Some(council)) => lane.follow(now, council, (&self.keys, key.1), self.rng.draw()),
+            Ok(Some(council)) => {
+                lane.follow::<S>(now, council, (&self.keys, key.1), self.rng.draw())
+            }
             Ok(None) => {}
             Err((why, until)) => lane.refuse(&why, until),
         }

@@ -238,7 +238,7 @@ pub(super) mod tests {
             address: (*address).to_owned(),
         });
         let me = members.next().unwrap();
-        Report { identity, last: Index::new(9), me, others: members.collect() }.answer()
+        Report { identity, last: Index::new(9), me, others: members.collect() }.answer(&[])
     }
 
     /// `Err(true)` if the node is of another group.

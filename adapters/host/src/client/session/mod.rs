@@ -70,6 +70,8 @@ pub struct Asking<S: Service> {
     accepting: Option<Accepting<S>>,
     /// Whether the leader may answer the present query by its lease.
     is_by_lease: bool,
+    /// Whether the present request is a command.
+    is_command: bool,
     /// The client and the number under which the last such request was sent. It has no session in the group.
     alone: (ClientId, u64),
     /// How old the state is from which the last request was answered, if that was without a quorum.
@@ -126,6 +128,7 @@ impl<S: Service> Asking<S> {
             sent: (Instant::ORIGIN, None),
             accepting: None,
             is_by_lease: false,
+            is_command: false,
             // Sessions with the highest numbers belong to critical commands.
             alone: (ClientId::new(random() >> 2), 0),
             age: None,
@@ -199,7 +202,7 @@ impl<S: Service> Asking<S> {
     fn forget_last(&mut self, next: &WorkOf<S>) -> Result<(), Failure> {
         self.timeout = self.next_timeout.take().unwrap_or(self.usual);
         (self.accepting, self.age, self.is_by_lease) = (None, None, false);
-        self.was_crowded_out = None;
+        (self.was_crowded_out, self.is_command) = (None, matches!(next, Work::Command(_)));
         self.nodes.iter_mut().for_each(|node| crate::tls::forget_cause(&mut node.why));
         if Span::from(self.timeout) == Span::ZERO {
             return Err(Failure::Refused("the timeout is zero; give a longer one".to_owned()));
@@ -427,6 +430,9 @@ impl<S: Service> Asking<S> {
     }
 
     fn what_nodes_did(&self) -> String {
+        if let Some(node) = self.nodes.iter().find(|it| it.has_other_types()) {
+            return format!("{} {}", node.address, node.why);
+        }
         let each = self.nodes.iter().map(|node| format!("{} {}", node.address, node.why));
         let each = each.collect::<Vec<_>>().join(", ");
         if self.nodes.iter().any(Node::is_foreign) {

@@ -5,8 +5,10 @@
 
 use super::{Admitted, Asking, Heard, KnownGroup, Trouble};
 use crate::service::Service;
+use crate::service::application::shape::Interface;
 use crate::wire::diagnostics;
 use crate::wire::protocol::ReplyBody;
+use crate::wire::report::Report;
 use quorate::id::{Members, NodeId};
 use quorate::time::{Instant, Now, Span};
 
@@ -43,6 +45,8 @@ enum Check {
     Passed(Instant, u64),
     /// It has another identity.
     Foreign,
+    /// It would misread the request.
+    OtherTypes,
 }
 
 impl Node {
@@ -57,6 +61,11 @@ impl Node {
             is_unreached: false,
             check: Check::Due,
         }
+    }
+
+    /// Whether it ran another application when it was last asked.
+    pub(super) fn has_other_types(&self) -> bool {
+        self.check == Check::OtherTypes
     }
 
     /// Whether it had another identity when it was last asked.
@@ -108,10 +117,18 @@ impl<S: Service> Asking<S> {
         answer: &ReplyBody<S::Response, S::Answer>,
     ) -> Result<(), Trouble> {
         let Some(node) = self.nodes.get_mut(usize::from(node)) else { return Ok(()) };
+        let told = Report::interface_in(answer).unwrap_or_default();
+        let misfit = Interface::compare(&Interface::of_service::<S>(), &told);
+        if let Some(why) = misfit.of(self.is_command) {
+            node.check = Check::OtherTypes;
+            return Err(Trouble::lasting(why.to_owned()));
+        }
         let admitted = self.known_group.admit(&node.address, answer);
         node.check = match (&admitted, node.check) {
             (Err(trouble), _) if trouble.is_lasting => Check::Foreign,
             (Err(_) | Ok(Admitted::ForNow), _) => Check::Due,
+            // The next request may be of the other sort.
+            (Ok(_), _) if !misfit.is_none() => Check::Due,
             (Ok(_), passed @ Check::Passed(..)) => passed,
             (Ok(_), _) => Check::Passed(now.mono, self.round),
         };

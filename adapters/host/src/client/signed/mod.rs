@@ -18,6 +18,7 @@
 //! While a group is upgraded, the client accepts such answers, of which one of `f + 1` is correct.
 
 pub(crate) mod batch;
+pub(crate) mod fit;
 mod replies;
 mod sharing;
 
@@ -104,6 +105,8 @@ pub struct Caller {
     /// Whether the runtime calls [`sign_all`](Self::sign_all).
     signs_later: bool,
     batches: batch::Support,
+    /// Set until the members are known to run the client's application.
+    doubt: Option<fit::Doubt>,
     pending: Option<Pending>,
 }
 
@@ -149,6 +152,7 @@ impl Caller {
             insists: false,
             signs_later: false,
             batches: batch::Support::default(),
+            doubt: None,
             pending: None,
             group,
         }
@@ -174,7 +178,7 @@ impl Caller {
     #[must_use]
     pub fn another(&self, client: ClientId) -> Self {
         let (first, seed) = beginning();
-        Self::of(self.group.clone(), client, first, seed)
+        Self::of(self.group.clone(), client, first, seed).checking(self.doubt.is_some())
     }
 
     /// The same client for a hybrid group, whose members may have changed. It numbers a command only when `f + 1` members have
@@ -227,23 +231,31 @@ impl Caller {
     pub(crate) fn forget_group(&mut self, out: &mut Vec<Call>) {
         (self.seen, self.answered_at, self.batches) =
             (Index::ZERO, None, batch::Support::default());
-        if self.pending.take_if(|it| it.kind == Kind::Command && it.signed.is_some()).is_some() {
-            let Group { members, resend, give_up, .. } = self.group;
-            self.machine =
-                Client::new(broadcast::Config { members, first: self.number, resend, give_up });
-            out.push(Call::Done(Outcome::Unknown));
+        if self.pending.as_ref().is_some_and(|it| it.kind == Kind::Command && it.signed.is_some()) {
+            self.give_up(Outcome::Unknown, out);
         }
+    }
+
+    /// Ends the request that is under way.
+    fn give_up(&mut self, outcome: Outcome<Vec<u8>>, out: &mut Vec<Call>) {
+        self.pending = None;
+        let Group { members, resend, give_up, .. } = self.group;
+        self.machine =
+            Client::new(broadcast::Config { members, first: self.number, resend, give_up });
+        out.push(Call::Done(outcome));
     }
 
     /// Asks for the last number again, if a command must wait for more answers. Returns whether it has.
     fn insist(&mut self, now: Now, out: &mut Vec<Call>) -> bool {
         let liars = quorum::liars(self.group.members.len());
         let waits = |it: &&mut Pending| it.refusals.len() <= liars && now.mono < it.give_up_at;
-        let Some(pending) = self.pending.as_mut().filter(waits).filter(|_| self.insists) else {
+        let insists = self.insists || self.doubt.is_some();
+        let Some(pending) = self.pending.as_mut().filter(waits).filter(|_| insists) else {
             return false;
         };
         pending.numbered_at =
             Some(now.mono.after(self.group.resend.divided(4)).min(pending.give_up_at));
+        self.ask_for_interface(out);
         out.extend(self.question().map(|it| Call::Send(self.group.members, it)));
         true
     }
@@ -261,13 +273,16 @@ impl Caller {
             return false;
         }
         self.ask_for_support(now.mono, out);
+        self.doubt = self.doubt.take().map(|_| fit::Doubt::default());
+        self.ask_for_interface(out);
         let tail = self.rng.draw().to_le_bytes();
         let room = MOST_COMMAND.saturating_sub(asked.len());
         let command: Vec<u8> = asked.iter().chain(tail.iter().take(room)).copied().collect();
         // Other programs with this key have had no time for many requests since the last answer.
         let pause = self.group.resend.divided(10);
         let is_recent = self.answered_at.is_some_and(|at| now.mono < at.after(pause));
-        let is_known = kind != Kind::Command || is_recent || self.is_unheard;
+        let is_known =
+            kind != Kind::Command || self.doubt.is_none() && (is_recent || self.is_unheard);
         self.pending = Some(Pending {
             kind,
             command,
@@ -302,8 +317,9 @@ impl Caller {
                 if self.insist(now, out) {
                     return;
                 }
-                self.is_unheard =
-                    !self.insists && self.pending.as_ref().is_some_and(|it| it.refusals.is_empty());
+                self.is_unheard = !self.insists
+                    && self.doubt.is_none()
+                    && self.pending.as_ref().is_some_and(|it| it.refusals.is_empty());
                 self.adopt_last_number();
                 self.send_anew(now, out);
             }

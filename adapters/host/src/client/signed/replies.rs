@@ -66,6 +66,7 @@ impl Caller {
     /// The length of the answer in a reply to the request that is under way. Handles any other reply.
     fn sift<S: Service>(&mut self, now: Now, reply: &Reply, out: &mut Vec<Call>) -> Option<usize> {
         self.note_support(reply);
+        self.note_interface::<S>(reply, out);
         let pending = self.pending.as_ref().filter(|_| reply.client == self.client)?;
         let (kind, question) = (pending.kind, pending.numbered_at.is_some());
         let is_of_log = reads_the_log(&pending.command);

@@ -63,9 +63,13 @@ const BEGUN: &str = "begun";
 const SNAPSHOTS: &str = "snapshots";
 /// The most bytes that are read of the file `members`. The hints about a full group take less.
 const MOST_MEMBERS: usize = 64 << 10;
+/// The file that names the application.
+#[cfg(feature = "node")]
+pub(crate) const APPLICATION: &str = "application";
 /// Everything in the folder that belongs to the node, but for the lock and temporary files.
 #[cfg(feature = "node")]
-pub(crate) const OWN: [&str; 10] = [
+pub(crate) const OWN: [&str; 11] = [
+    APPLICATION,
     "database",
     "transfers",
     IDENTITY,

@@ -9,6 +9,7 @@ use super::driver::Driver;
 use super::known::Known;
 use super::state::RequestOf;
 use crate::service::Service;
+use crate::service::application::shape::Interface;
 use crate::wire::diagnostics::IDENTITY;
 use crate::wire::protocol::Ask;
 use crate::wire::report::{Listed, Report};
@@ -43,7 +44,13 @@ impl<S: Service> Driver<S> {
         let last = self.node.group(group).map_or(Index::ZERO, |it| it.raft().log().last().index);
         let others = listed.filter(|it| it.node != me).collect();
         let me = Listed { node: me, mark: mark(me), address: String::new() };
+        let interface = (group != GroupId::ZERO).then(Interface::of_service::<S>);
         let report = Report { identity, last, me, others };
-        reply::<S>(group, (connection, IDENTITY), report.answer(), io);
+        reply::<S>(
+            group,
+            (connection, IDENTITY),
+            report.answer(&interface.unwrap_or_default()),
+            io,
+        );
     }
 }

@@ -8,6 +8,7 @@ use crate::config::council::Config;
 use crate::observer::health::Readiness;
 use crate::service::Service;
 use crate::signing::{Hello, Keys, Reply, Request, RollError, Speaker, Verifier};
+use crate::text::{hex, unhex};
 use quorate::id::{ClientId, Digest, Slot};
 use quorate::pbft::Scope;
 use serde::Serialize;
@@ -137,7 +138,16 @@ const COUNTERS: [&str; 7] = [
     "other_events",
 ];
 
+/// Begins the line with the interface of an application. It is no number, so earlier releases leave it out.
+const INTERFACE: &str = "interface x";
+
 impl<S: Service> Member<S> {
+    /// The status as a client gets it.
+    pub(super) fn status_text(&self) -> String {
+        let interface = S::interface().map(|it| format!("{INTERFACE}{}\n", hex(&it)));
+        self.status().to_string() + &interface.unwrap_or_default()
+    }
+
     /// What the member says about itself.
     #[must_use]
     pub fn status(&self) -> MemberStatus {
@@ -226,4 +236,11 @@ impl StatusQuestion {
 pub(crate) fn in_result(result: &[u8], question: Digest) -> Option<MemberStatus> {
     let (text, name) = postcard::take_from_bytes::<&str>(result).ok()?;
     (name == question.bytes()).then(|| MemberStatus::read(text))
+}
+
+/// The interface in such a result. It is empty if the member tells none.
+pub(crate) fn interface_in(result: &[u8], question: Digest) -> Option<Vec<u8>> {
+    let (text, _) =
+        postcard::take_from_bytes::<&str>(result).ok().filter(|it| it.1 == question.bytes())?;
+    Some(text.lines().find_map(|it| unhex(it.strip_prefix(INTERFACE)?)).unwrap_or_default())
 }

@@ -230,6 +230,10 @@ impl<S: Service<Command: Codec>> Service for Rules<S> {
         })
     }
 
+    fn interface() -> Option<std::rc::Rc<[u8]>> {
+        S::interface()
+    }
+
     fn as_ordered(decree: Self::Command, name: Digest) -> Option<Self::Command> {
         decree.named(u64::from_le_bytes(*name.bytes().first_chunk()?))
     }

@@ -7,6 +7,7 @@ use crate::group::Stopped;
 use crate::logging::{Level, Line};
 use crate::observer::Observed;
 use crate::service::Service;
+use crate::service::application::shape::Interface;
 use crate::storage::store::{DiskFailed, Done};
 use crate::wire::address_book::{Book, address_of};
 use crate::wire::diagnostics::IDENTITY;
@@ -245,7 +246,8 @@ impl<S: Service, M: Core<S>, H: Host> Participant<S, M, H> {
         else {
             return false;
         };
-        let reply = self.report().map(|it| Reply::<(), ()> { number: IDENTITY, body: it.answer() });
+        let body = self.report().map(|it| it.answer(&Interface::of_service::<S>()));
+        let reply = body.map(|body| Reply::<(), ()> { number: IDENTITY, body });
         let frame = reply.and_then(|it| frame::encode(Kind::Reply, self.group, &it).ok());
         frame.map(|it| self.host.reply(*connection, it)).is_some()
     }

@@ -1,18 +1,29 @@
 //! Chooses the kind of node that runs an application.
 
-use super::{Builder, cluster, hybrid};
+use super::{Builder, cluster, hybrid, unusable};
 use crate::config::ServerConfig;
+use crate::service::application::shape::Program;
 use crate::service::application::{Application, Hosted};
-use crate::start::StartError;
+use crate::start::{StartError, lasting::Lasting as _};
 use crate::storage::platform::Platform;
+use crate::storage::shape_file;
+use crate::storage::store::OpenError;
+use std::path::PathBuf;
 
 impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
     /// A node of any kind that runs an application. Every kind but a council takes its mergeable commands without a quorum.
     /// When the members change, the node goes on by itself.
     #[must_use]
     pub fn application(config: ServerConfig) -> Self {
-        match config {
-            ServerConfig::Raft(..) => Self::raft_application(config),
+        let data = match &config {
+            ServerConfig::Raft(it, _) => it.node.data.clone(),
+            ServerConfig::Hybrid(it, _) => it.council.data.clone(),
+            ServerConfig::HybridCluster(it, _) => it.directory.council.data.clone(),
+            ServerConfig::Council(it, _) => it.data.clone(),
+            ServerConfig::Cluster(it) => it.node.data.clone(),
+        };
+        let builder = match config {
+            ServerConfig::Raft(..) => return Self::raft_application(config),
             ServerConfig::Hybrid(it, mut settings) => {
                 Self::renewing(move |choices, platform, now| {
                     // The listeners keep their certificate, so all runs must have the same.
@@ -33,7 +44,8 @@ impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
                 opened
             })
             .mergeable(),
-        }
+        };
+        builder.guarding(data)
     }
 
     /// As [`application`](Self::application), for a single Raft group only. Your crate then compiles one kind of node instead of five.
@@ -56,6 +68,39 @@ impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
                         use `Builder::application`";
             return Self::new(move |_, _, _| Err(StartError::Unsupported(what)));
         };
-        Self::raft(config, settings, Hosted::new(false)).mergeable()
+        let data = config.node.data.clone();
+        Self::raft(config, settings, Hosted::new(false)).mergeable().guarding(data)
     }
+
+    /// Refuses a data folder that this program would misread, before anything there changes. Any other one gets the program's shapes.
+    pub(super) fn guarding(mut self, data: PathBuf) -> Self {
+        let open = self.open;
+        self.open = Box::new(move |choices, platform, now| {
+            let stored = shape_file::read(platform, &data).map_err(StartError::Open)?;
+            let own = Program::of::<A>().after(stored.as_ref());
+            let own = own.map_err(|why| StartError::Open(shape_file::refusal(&data, &why)))?;
+            let last = stored.as_ref().map_or(0, |it| it.version);
+            let opened =
+                open(choices, platform, now).map_err(|it| explained(it, own.version, last))?;
+            if stored.as_ref() != Some(&own) {
+                shape_file::write(platform, &data, &own)
+                    .map_err(|it| StartError::Open(unusable(it)))?;
+            }
+            Ok(opened)
+        });
+        self
+    }
+}
+
+/// Names the versions, if a program cannot read a folder that a later one has used last.
+fn explained(error: StartError, own: u32, last: u32) -> StartError {
+    let is_of_data = matches!(error, StartError::Open(OpenError::Database(_)))
+        || error.lasts() && !error.is_usage();
+    if own >= last || !is_of_data {
+        return error;
+    }
+    StartError::Open(OpenError::Application(format!(
+        "this program has version {own} of the application, and cannot open a data folder that version {last} has used; a node cannot go \
+         back once its group has raised the version, so start version {last} or a later one ({error})"
+    )))
 }

@@ -40,15 +40,20 @@ impl<D: Database, P: Platform> Builder<Served<D>, P> {
         config: ServerConfig,
         open: impl FnOnce(&Path) -> Result<D, Error> + Send + 'static,
     ) -> Self {
-        Self::new(move |choices, platform, now| match config {
+        let refusal = match config {
             ServerConfig::Raft(config, settings) => {
-                single(choices, platform, now, (&config, settings), open)
+                let data = config.node.data.clone();
+                return Self::new(move |choices, platform, now| {
+                    single(choices, platform, now, (&config, settings), open)
+                })
+                .guarding(data);
             }
-            ServerConfig::Cluster(_) => Err(StartError::Unsupported(
-                "a cluster has a database for each group; use `Builder::databases`",
-            )),
-            _ => Err(StartError::Unsupported(NOT_AMONG_LIARS)),
-        })
+            ServerConfig::Cluster(_) => {
+                "a cluster has a database for each group; use `Builder::databases`"
+            }
+            _ => NOT_AMONG_LIARS,
+        };
+        Self::new(move |_, _, _| Err(StartError::Unsupported(refusal)))
     }
 
     /// The node of a cluster in which the state of each group is a [`Database`]. For each replica that the node has or gets, `open` is
@@ -61,11 +66,13 @@ impl<D: Database, P: Platform> Builder<Served<D>, P> {
         let refusal = match config {
             ServerConfig::Cluster(mut config) => {
                 let open: Open<D> = Arc::new(open);
+                let data = config.node.data.clone();
                 return Self::renewing(move |choices, platform, now| {
                     let opened = many(choices, platform, now, &config, Arc::clone(&open));
                     config.accept_copy = false;
                     opened
-                });
+                })
+                .guarding(data);
             }
             ServerConfig::Raft(..) => "a single group has one database; use `Builder::database`",
             _ => NOT_AMONG_LIARS,

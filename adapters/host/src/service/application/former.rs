@@ -1,5 +1,6 @@
 //! The state of an earlier version of an application.
 
+use super::shape::Shape;
 use crate::service::codec::readable;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -23,6 +24,7 @@ type Write<A> = Box<dyn Fn(&A) -> Option<Vec<u8>>>;
 pub struct Former<A> {
     pub(super) read: Read<A>,
     pub(super) write: Write<A>,
+    pub(super) shape: fn(usize) -> Shape,
 }
 
 impl<A: 'static> Former<A> {
@@ -38,8 +40,20 @@ impl<A: 'static> Former<A> {
                 postcard::take_from_bytes(bytes).ok().map(|(it, rest)| (read(it), rest.is_empty()))
             }),
             write: Box::new(move |state| readable::<F>(&write(state)).ok()),
+            shape: Shape::of::<F>,
         }
     }
+}
+
+/// The state that these bytes of the earlier version stand for.
+#[must_use]
+pub fn read_former<A>(former: &Former<A>, bytes: &[u8]) -> Option<A> {
+    (former.read)(bytes).filter(|it| it.1).map(|it| it.0)
+}
+
+/// The bytes of a state for the earlier version.
+pub fn write_former<A>(former: &Former<A>, state: &A) -> Option<Vec<u8>> {
+    (former.write)(state)
 }
 
 impl<A> fmt::Debug for Former<A> {

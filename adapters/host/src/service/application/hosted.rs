@@ -381,6 +381,10 @@ impl<A: Application> Service for Hosted<A> {
         Some(self.clone())
     }
 
+    fn interface() -> Option<std::rc::Rc<[u8]>> {
+        Some(super::shape::Interface::of::<A>())
+    }
+
     fn shrinks(command: &Command<A>) -> Option<bool> {
         A::shrinks(command.own()?)
     }

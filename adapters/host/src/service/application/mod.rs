@@ -4,11 +4,12 @@
 //! The crates `quorate-tokio` and `quorate-std` export this module as `application`.
 
 mod fields;
-mod former;
+pub(crate) mod former;
 mod forms;
 mod hosted;
 pub mod laws;
 mod messages;
+pub(crate) mod shape;
 mod transcript;
 
 pub use fields::{Counter, Register, Set};

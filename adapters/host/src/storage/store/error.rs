@@ -48,6 +48,8 @@ pub enum OpenError {
         /// By how much.
         ahead: Span,
     },
+    /// The data folder is of another application, of other types or of a later version. The text says what to do.
+    Application(String),
 }
 
 impl fmt::Display for OpenError {
@@ -75,7 +77,7 @@ impl fmt::Display for OpenError {
                 "the node is not among the members of its configuration file and has not joined yet; \
                  name a member to join through (serve --join HOST:PORT)",
             ),
-            Self::Address(what) | Self::Groups(what) => f.write_str(what),
+            Self::Address(what) | Self::Groups(what) | Self::Application(what) => f.write_str(what),
             Self::Aside(error) => error.fmt(f),
             Self::Database(error) => write!(f, "cannot open the database: {error}"),
             Self::Clock { behind } => write!(

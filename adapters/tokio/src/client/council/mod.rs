@@ -153,6 +153,7 @@ impl<S: Service> Client<S> {
         let runtime = runtime::Handle::try_current().map_err(|error| refused(&error))?;
         let free = Free::new(Mutex::new((0..clients.len()).collect()));
         let caller = Caller::start(config, Arc::new(keys), first, within.into());
+        let caller = caller.map(|it| it.checking(S::IS_APPLICATION));
         let (caller, mut requests) = (caller.map_err(|error| refused(&error))?, Vec::new());
         for (first, others) in clients.chunks(sharers).filter_map(<[_]>::split_first) {
             let sender = Sender::start(config, identity, caller.another(*first), others, within);

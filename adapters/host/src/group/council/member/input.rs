@@ -78,7 +78,7 @@ impl<S: Service> Member<S> {
         {
             // Also before this member takes part. A question that was forwarded is none.
             if !self.core.others().contains(from) {
-                let status = self.status().to_string();
+                let status = self.status_text();
                 effects.extend(self.host.replies.at_once(
                     now,
                     self.core.council(),

@@ -93,7 +93,7 @@ impl HybridClusterNode {
         let last = self.groups.member(group).map_or(Index::ZERO, |it| it.raft().log().last().index);
         let mut report = self.groups.of_directory()?.member_mut()?.report()?;
         report.last = last;
-        Some(report.answer())
+        Some(report.answer(if group == DIRECTORY { &[] } else { &self.interface }))
     }
 
     /// Refuses a change of the directory, and prepares the node's figures for a question.

@@ -35,6 +35,7 @@ use crate::server::disks::{Durable, Shared};
 use crate::server::io::ConnectionId;
 use crate::server::{Io, Output};
 use crate::service::Service;
+use crate::service::application::shape::Interface;
 use crate::signing::Speaker;
 use crate::signing::words::Names;
 use crate::start::hybrid_cluster::Own;
@@ -80,6 +81,8 @@ pub(in crate::server) struct HybridClusterNode {
     has_news: bool,
     failure: Option<Stopped>,
     must_stop: bool,
+    /// What clients are told about the service of all groups but the directory.
+    interface: Vec<u8>,
 }
 
 impl HybridClusterNode {
@@ -92,7 +95,8 @@ impl HybridClusterNode {
         (recipe, liar): (RecipeFor<S>, Option<Liar>),
     ) -> Result<Self, StartError> {
         own_and_secret.0.version = S::program_version();
-        Self::open_with(io, file, own_and_secret, stored, (Arc::new(recipe), liar))
+        let node = Self::open_with(io, file, own_and_secret, stored, (Arc::new(recipe), liar))?;
+        Ok(Self { interface: Interface::of_service::<S>().to_vec(), ..node })
     }
 
     /// This function is neither generic nor inlined. Otherwise each user's crate would compile a whole member for the directory.
@@ -139,6 +143,7 @@ impl HybridClusterNode {
             has_news: false,
             failure: None,
             must_stop: false,
+            interface: Vec::new(),
         })
     }
 

@@ -1,0 +1,41 @@
+//! The file `application`, which has the name of a folder's application and the shapes of its types. Earlier releases ignore it.
+
+use super::platform::{Platform, read_file, replace_file};
+use super::sealed;
+use super::store::OpenError;
+use crate::disk::folder::APPLICATION;
+use crate::disk::{self, Disk as _};
+use crate::service::application::shape::Stored;
+use std::path::Path;
+
+/// The most bytes that are read.
+const MOST: u64 = 64 << 20;
+
+/// What the folder says, if anything. This changes nothing.
+pub(crate) fn read(platform: &impl Platform, data: &Path) -> Result<Option<Stored>, OpenError> {
+    let bytes = || -> Result<_, disk::Error> {
+        if !platform.has(data)? {
+            return Ok(None);
+        }
+        let disk = platform.open(data)?;
+        let exists = disk.list()?.iter().any(|it| it == APPLICATION);
+        exists.then(|| read_file(&disk, APPLICATION, MOST)).transpose()
+    };
+    let bytes = bytes().map_err(|it| OpenError::Folder(it.into()))?;
+    let damaged = || refusal(data, "the file that names its application is damaged");
+    bytes.map(|it| sealed::decode(&it).ok_or_else(damaged)).transpose()
+}
+
+/// Replaces the file. The folder must be locked.
+pub(crate) fn write(platform: &impl Platform, data: &Path, it: &Stored) -> Result<(), disk::Error> {
+    replace_file(&platform.open(data)?, (APPLICATION, "application.tmp"), &sealed::encode(it))
+}
+
+/// Refuses a folder because of this file.
+pub(crate) fn refusal(data: &Path, why: &str) -> OpenError {
+    OpenError::Application(format!(
+        "this program could misread the data folder {}: {why}. If you are sure that it reads the data rightly, remove the file \
+         `{APPLICATION}` there",
+        data.display()
+    ))
+}
