@@ -5,6 +5,8 @@
 
 #[path = "../examples/shop/shop.rs"]
 mod shop;
+#[path = "application/upgrade.rs"]
+mod upgrade;
 
 use quorate::Position;
 use quorate_host::service::application::{Application, Class, Counter, Register, Set};

@@ -2,7 +2,7 @@
 //! holds what will happen, in the order of time.
 
 use super::Kind;
-use super::application::{Guests, Replicas};
+use super::application::{Guests, Programs, Replicas};
 use super::caller::{Callers, Client};
 use super::console::Console;
 use super::counter::Counter;
@@ -85,6 +85,7 @@ pub(super) struct Deployment {
     pub(super) replicas: Replicas,
     /// The place of the node whose server was called last.
     pub(super) stepping: usize,
+    pub(super) programs: Programs,
     /// Whether packets, jobs and steps take just the time that the settings say.
     pub(super) is_exact: bool,
     /// How far all civil clocks were set forward, in microseconds.
@@ -128,6 +129,7 @@ impl Deployment {
             guests: Guests::default(),
             replicas: Replicas::default(),
             stepping: 0,
+            programs: Programs::default(),
             is_exact: false,
             forward: 0,
             is_wild: false,

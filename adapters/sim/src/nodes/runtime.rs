@@ -105,6 +105,7 @@ impl Deployment {
         node.clocks = clocks;
         let now = node.clocks.show(self.world.now);
         self.stepping = at;
+        self.programs.start(at);
         let (merges, rules, liar) = (self.settings.merges, self.rules, self.liar.as_ref());
         let flags = Flags { merges, rules, join: &node.join, liar, lies: node.lies };
         let opened = (self.opener)(&node.file, &computer, now, flags)?;
@@ -170,6 +171,7 @@ impl Deployment {
 
     /// Frees what a process has had. Some of its jobs have done their work.
     fn release(&mut self, at: usize, process: Process, loses_power: bool) {
+        self.programs.enter(at);
         if let Some(roster) = process.roster() {
             self.nodes[at].knew = roster.members().map(|it| it.1.life).collect();
         }
@@ -283,6 +285,7 @@ impl Deployment {
             let delay = left + self.about(self.settings.disk);
             return self.world.after(delay, Due::Job { process, job });
         }
+        self.programs.enter(at);
         let (extends, databases) = (job.is_multiple_of(2), self.databases.clone());
         if let Some(Process { event_loop: EventLoop { server, inputs, .. }, jobs, .. }) =
             self.woken(process)
@@ -327,6 +330,7 @@ impl Deployment {
         self.world.events += 1;
         self.exchange(&mut process);
         self.stepping = at;
+        self.programs.enter(at);
         let outputs = process.step(now);
         self.compare_replicas(at)?;
         self.world.hash = fold(self.world.hash, &(at, now.mono, outputs.len()));

@@ -26,7 +26,8 @@ impl Effect {
         mut state: Box<dyn State>,
         cause: Cause<'_>,
     ) -> Result<Self, Finding> {
-        let response = cause.map_or(Ok(Vec::new()), |(at, command)| state.apply(at, command));
+        let response =
+            cause.map_or(Ok(Vec::new()), |(at, command)| state.apply(subject.former, at, command));
         let holds = subject.invariants.iter().map(|it| u8::from(it.1(&*state))).collect();
         let answers = subject.queries.iter().map(|it| state.answer(it));
         let parts = [response, state.encode(), Ok(holds)].into_iter().chain(answers);

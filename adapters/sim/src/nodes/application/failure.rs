@@ -32,6 +32,14 @@ pub enum Mistake {
     Panic,
     /// The group breaks one of its own promises, or refuses a command.
     Group,
+    /// Before the raise, the new version applies a command otherwise than the old one.
+    ChangedRule,
+    /// Before the raise, the group takes a command that the old version lacks.
+    NewCommand,
+    /// A state changes on its way between the versions.
+    FormerState,
+    /// Fields or variants have other places or types than in the old version.
+    Shape,
 }
 
 impl Mistake {
@@ -71,6 +79,19 @@ impl Mistake {
                 "Every node applies a committed command, so a panic ends all of them. Let `apply` return a response that says \
                  what is wrong."
             }
+            Self::ChangedRule => {
+                "Count `version` up, and let `apply_former` do what the old version did. No command may change its `class`."
+            }
+            Self::NewCommand => {
+                "Count `version` up, and let `version_needed_by` return it for this command."
+            }
+            Self::FormerState => {
+                "Let both functions of `former_state` keep every field of the old version. Until the raise a new field is not stored, \
+                 so `apply_former` must leave it as `former_state` makes it."
+            }
+            Self::Shape => {
+                "The encoding has no names. Add variants only at the end, and declare the old fields in `former_state`."
+            }
             Self::Group => {
                 "If the text names no limit that your commands exceed, this may be a fault of Quorate. Report it with this text."
             }
@@ -95,6 +116,10 @@ impl fmt::Display for Mistake {
             Self::Invariant => "an invariant is broken",
             Self::Panic => "the code panics",
             Self::Group => "the group does not work",
+            Self::ChangedRule => "a rule has changed, and `apply_former` does not keep the old one",
+            Self::NewCommand => "a new command is missing in `version_needed_by`",
+            Self::FormerState => "`former_state` loses a part of the state",
+            Self::Shape => "a type has changed its encoding",
         })
     }
 }
@@ -200,6 +225,10 @@ pub struct Totals {
     pub lies: u64,
     /// The most bytes that a data folder has had.
     pub largest_folder: u64,
+    /// How often a node has gone back to the old version during an upgrade.
+    pub gone_back: u64,
+    /// How often a node has applied a command that only the new version has.
+    pub new_commands: u64,
 }
 
 impl fmt::Display for Totals {

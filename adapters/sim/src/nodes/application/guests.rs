@@ -38,6 +38,12 @@ pub(super) enum Wish {
     Query(Option<Vec<u8>>, Guarantee),
 }
 
+impl Wish {
+    fn is_new(&self) -> bool {
+        matches!(self, Self::Command(What::Own(it)) | Self::Unsigned(What::Own(it)) if subject().is_new(it))
+    }
+}
+
 struct Waiting {
     wish: Wish,
     node: usize,
@@ -200,6 +206,7 @@ impl Deployment {
             ReplyBody::NotLeader { .. } | ReplyBody::Busy(_) | ReplyBody::NoSession => PAUSE,
             // A node with many groups may not know this one yet.
             ReplyBody::Rejected(_) if self.settings.kind.is_cluster() => PAUSE,
+            ReplyBody::Rejected(_) if request.wish.is_new() => PAUSE,
             ReplyBody::Rejected(why) => return Err(refusal(&request.wish, &why)),
             ReplyBody::Done(Response::Own(_)) if degraded::age_in(number).is_some() => {
                 totals.without_quorum += u64::from(promised.insert(step));
@@ -234,6 +241,7 @@ impl Deployment {
             _ => match Answered::<Decided<Response<Watched>>, ()>::from_bytes(&done.answer) {
                 Some(Answered::Done(Decided::Done(it))) => Some(Answered::Done(it)),
                 Some(Answered::Done(Decided::Said(quorate::group::Answer::Full))) => return Ok(()),
+                Some(_) if wish.is_new() => return Ok(()),
                 other => return Err(refusal(&wish, &format!("{other:?}"))),
             },
         };
@@ -242,6 +250,7 @@ impl Deployment {
             (Some(Answered::Done(Response::Own(_))), Wish::Command(What::Probe { .. })) => {}
             (Some(Answered::Done(Response::Own(_))), Wish::Command(_)) => totals.by_pbft += 1,
             (Some(Answered::Read(_)), Wish::Query(..)) => totals.reads += 1,
+            (Some(Answered::Done(_)), _) if wish.is_new() => {}
             (other, _) => return Err(refusal(&wish, &format!("the members sign {other:?}"))),
         }
         self.guests.answered_at = self.world.now;

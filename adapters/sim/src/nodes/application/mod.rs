@@ -12,11 +12,13 @@ mod replicas;
 pub mod script;
 mod shorten;
 mod subject;
+mod upgrade;
 mod watched;
 
 pub use failure::{Failure, Mistake, Totals};
 pub(super) use guests::Guests;
 pub(super) use replicas::Replicas;
+pub(super) use upgrade::Programs;
 pub(super) use watched::Watched;
 
 use super::Kind;
@@ -114,6 +116,24 @@ impl<A: Application> Simulation<A> {
         self
     }
 
+    /// Rehearses the upgrade from an earlier [version](Application::version). All nodes begin with `Old`, and get this application one
+    /// after the other, under the same faults. One goes back for a while. In the end the group must have raised its version.
+    ///
+    /// Clients send all commands from the start, also those that `Old` lacks.
+    ///
+    /// ```
+    /// # use quorate_host::service::application::Application;
+    /// fn rehearse<Old: Application, New: Application<Query = ()>>(commands: Vec<New::Command>) {
+    ///     quorate_sim::Simulation::<New>::new(commands, [()]).upgrade_from::<Old>().run(0..10).unwrap();
+    /// }
+    /// ```
+    #[must_use]
+    pub fn upgrade_from<Old: Application>(mut self) -> Self {
+        Rc::make_mut(&mut self.plan.subject).upgrade =
+            Some(Rc::new(upgrade::Upgrade::of::<Old, A>()));
+        self
+    }
+
     /// Runs only nodes of this kind. Otherwise seeds take the five kinds in turn.
     #[must_use]
     pub const fn only(mut self, kind: Kind) -> Self {
@@ -177,6 +197,10 @@ impl Plan {
     }
 
     fn check_lists(&self) -> Result<(), Box<Failure>> {
+        if let Some(Err(why)) = self.subject.upgrade.as_ref().map(|it| &it.shapes) {
+            let what = format!("The new program refuses the data folder of the old one: {why}.");
+            return Err(self.failure(Mistake::Shape, what, Vec::new()));
+        }
         let flaw = self.subject.flaw.clone();
         flaw.map_or(Ok(()), |why| Err(self.failure(Mistake::Encoding, why, Vec::new())))
     }

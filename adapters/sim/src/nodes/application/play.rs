@@ -4,7 +4,7 @@ use super::failure::{Finding, Mistake, Totals};
 use super::guests::Wish;
 use super::script::{Action, Script, Step, Trouble};
 use super::subject::Subject;
-use super::watched::{Samples, Watched, What, watching};
+use super::watched::{Samples, Watched, What, subject, watching};
 use crate::nodes::coverage::ServerMark;
 use crate::nodes::deployment::Deployment;
 use crate::nodes::faults::Fault;
@@ -71,6 +71,7 @@ pub(super) fn play(subject: &Rc<Subject>, script: &Script, totals: Totals) -> Pl
     let finding = notes.finding.take().or(of_group).map(|it| Finding { step, ..it });
     let mut totals = deployment.guests.totals;
     totals.runs += 1;
+    totals.new_commands += notes.new_commands;
     totals.restored += notes.restored;
     totals.lies += deployment.marks.count_of(ServerMark::Lied);
     let told = script.told(subject, |step| deployment.replicas.outcome(step));
@@ -81,6 +82,9 @@ pub(super) fn deployment_for(subject: &Subject, script: &Script) -> Deployment {
     let mut deployment =
         Deployment::new(script.seed, script.kind, std::env::var_os(STORY).is_some());
     (deployment.has_application, deployment.opener) = (true, open);
+    if subject.upgrade.is_some() {
+        deployment.programs = super::Programs::old(script.nodes);
+    }
     // On a narrow connection, a long command or merge would take longer than an election timeout.
     let longest = subject.commands.iter().map(Vec::len).max().unwrap_or(0);
     deployment.settings.window = (2 * MERGEABLE_BYTES).max(16 * longest);
@@ -170,6 +174,8 @@ impl Deployment {
                         Wish::Query(subject.queries.get(it).cloned(), guarantee),
                     )?;
                 }
+                Action::Upgrade => self.upgrade(node),
+                Action::GoBack => self.go_back(node),
                 Action::Fault(trouble, _) if ends => self.end_trouble(trouble, node),
                 Action::Fault(trouble, span) => self.trouble(trouble, node, span * 1_000)?,
             }
@@ -226,6 +232,7 @@ impl Deployment {
     /// Ends the faults. Sends probes, numbered from `step` on, until each correct node has applied one with all answered changes.
     fn converge(&mut self, mut step: u32) -> Verdict {
         self.end_faults();
+        (0..self.nodes.len()).for_each(|at| self.upgrade(at));
         self.guests.keep_queued(QUEUED);
         // Only the end of an epoch removes what a lying leader has told some members.
         let (limit, is_critical) = (self.world.now + self.settings.patience(), self.liar.is_some());
@@ -247,7 +254,8 @@ impl Deployment {
         (0..self.nodes.len()).filter(|it| !self.nodes[*it].lies).find_map(|at| {
             let Some(merged) = self.replicas.probed.get(&at) else {
                 let ended = self.nodes[at].ended.iter().map(|why| format!("; it has ended: {why}"));
-                let what = format!("node {} applies no command after the faults", at + 1);
+                let how = if subject().upgrade.is_some() { " by the new version" } else { "" };
+                let what = format!("node {} applies no command{how} after the faults", at + 1);
                 return Some(Violation { oracle: "N6", what: what + &ended.collect::<String>() });
             };
             let lost = self.guests.promised.difference(merged).next()?;

@@ -50,6 +50,10 @@ pub enum Action {
     Query(usize, Guarantee),
     /// A fault that lasts so many milliseconds.
     Fault(Trouble, u64),
+    /// The node stops, and starts with the new version.
+    Upgrade,
+    /// The same with the old version, unless the group may have raised its own.
+    GoBack,
 }
 
 /// A fault.
@@ -136,6 +140,19 @@ impl Script {
             };
             steps.push(Step { at, node, action });
         }
+        if subject.upgrade.is_some() {
+            let first = rng.below(nodes as u64) as usize;
+            let mut all =
+                Vec::from_iter((0..nodes).map(|it| ((first + it) % nodes, Action::Upgrade)));
+            let before = 1 + rng.below(nodes as u64 - 1) as usize;
+            all.splice(before..before, [(first, Action::GoBack), (first, Action::Upgrade)]);
+            // The second half of the run is for the raise and the new version.
+            let pause = at / 2 / all.len() as u64 + 1;
+            for ((node, action), nth) in all.into_iter().zip(1..) {
+                steps.push(Step { at: nth * pause - rng.below(pause) / 2, node, action });
+            }
+            steps.sort_by_key(|it| it.at);
+        }
         Self { seed, kind, nodes, liar, steps }
     }
 
@@ -151,6 +168,8 @@ impl Script {
                     let query = subject.queries.get(it).map(|it| (subject.show_query)(it));
                     format!("the query {}, {guarantee:?}", query.unwrap_or_default())
                 }
+                Action::Upgrade => format!("{} gets the new version", name(node)),
+                Action::GoBack => format!("{} goes back to the old version", name(node)),
                 Action::Fault(trouble, span) => TROUBLES[trouble as usize]
                     .2
                     .replace("{node}", &name(node))

@@ -2,6 +2,7 @@
 //!
 //! This is all the code that is compiled for a user's type. The servers around it are compiled once, in this crate.
 
+use super::upgrade::Upgrade;
 use quorate::Position;
 use quorate_host::service::application::laws::{self, Broken};
 use quorate_host::service::application::{Application, Class};
@@ -21,16 +22,16 @@ pub(super) trait State: Any + Send {
     fn copy(&self) -> Box<dyn State>;
     fn encode(&self) -> Encoded;
     /// The response. Bytes that are no command have no effect and an empty response; only a liar sends them.
-    fn apply(&mut self, at: Position, command: &[u8]) -> Encoded;
+    fn apply(&mut self, former: Option<u32>, at: Position, command: &[u8]) -> Encoded;
     fn answer(&self, query: &[u8]) -> Encoded;
     fn merge(&mut self, other: &dyn State);
     /// The state for a report, or its answer to a query.
     fn show(&self, query: Option<&[u8]>) -> String;
 }
 
-struct Own<A>(A);
+pub(super) struct Own<A>(pub(super) A);
 
-fn decoded<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+pub(super) fn decoded<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     postcard::take_from_bytes(bytes).ok().filter(|it| it.1.is_empty()).map(|it| it.0)
 }
 
@@ -66,8 +67,11 @@ impl<A: Application> State for Own<A> {
         postcard::to_stdvec(&self.0).map_err(|it| format!("the state is not encoded: {it}"))
     }
 
-    fn apply(&mut self, at: Position, command: &[u8]) -> Encoded {
-        decoded(command).map_or(Ok(Vec::new()), |it| encoded(&self.0.apply(at, &it)))
+    fn apply(&mut self, former: Option<u32>, at: Position, command: &[u8]) -> Encoded {
+        decoded(command).map_or(Ok(Vec::new()), |it| match former {
+            Some(version) => encoded(&self.0.apply_former(version, at, &it)),
+            None => encoded(&self.0.apply(at, &it)),
+        })
     }
 
     fn answer(&self, query: &[u8]) -> Encoded {
@@ -92,6 +96,9 @@ pub(super) struct Subject {
     /// Why one of the user's commands or queries is not among these.
     pub(super) flaw: Option<String>,
     pub(super) invariants: Vec<Invariant>,
+    pub(super) upgrade: Option<Rc<Upgrade>>,
+    /// The earlier version by whose rules commands are applied.
+    pub(super) former: Option<u32>,
     pub(super) begin: fn() -> Box<dyn State>,
     pub(super) decode: fn(&[u8]) -> Option<Box<dyn State>>,
     pub(super) class: fn(&[u8]) -> Class,
@@ -111,6 +118,8 @@ impl Subject {
             queries: queries.iter().map(encoded).filter_map(&mut sound).collect(),
             flaw,
             invariants: Vec::new(),
+            upgrade: None,
+            former: None,
             begin: || Box::new(Own(A::default())),
             decode: |bytes| Some(Box::new(Own::<A>(decoded(bytes)?))),
             class: |bytes| decoded(bytes).map_or(Class::Normal, |it| A::class(&it)),
@@ -124,6 +133,11 @@ impl Subject {
     /// The state that a snapshot of this one brings back.
     pub(super) fn restored(&self, state: &dyn State) -> Result<Box<dyn State>, String> {
         (self.decode)(&state.encode()?).ok_or_else(|| "the state is not decoded again".to_owned())
+    }
+
+    /// Whether the group refuses a command until it has raised its version.
+    pub(super) fn is_new(&self, command: &[u8]) -> bool {
+        self.upgrade.as_ref().is_some_and(|it| (it.is_new)(command))
     }
 
     /// The name of an invariant that a state breaks.

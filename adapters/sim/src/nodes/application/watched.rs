@@ -6,9 +6,10 @@
 use super::effect::{self, Cause, Effect, beside, excerpt};
 use super::failure::{Finding, Mistake};
 use super::subject::{State, Subject};
+use super::upgrade;
 use crate::swarm::hash::fold;
 use quorate::Position;
-use quorate_host::service::application::{Application, Class, Counter, laws};
+use quorate_host::service::application::{Application, Class, Counter, Former, laws};
 use quorate_host::sorted::{SortedMap, SortedSet};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use std::cell::RefCell;
@@ -32,6 +33,7 @@ pub(super) struct Notes {
     /// The step whose command was applied last, and whether `apply` has yet to return.
     pub(super) last: Option<(u32, bool)>,
     pub(super) restored: u64,
+    pub(super) new_commands: u64,
     pub(super) samples: Samples,
 }
 
@@ -98,6 +100,17 @@ pub(super) fn subject() -> Rc<Subject> {
     SUBJECT.with_borrow(Clone::clone).expect("servers run only within `watching`")
 }
 
+/// The version of the subject that the present node runs.
+fn program() -> Rc<Subject> {
+    let subject = subject();
+    subject
+        .upgrade
+        .as_ref()
+        .filter(|_| upgrade::runs_old())
+        .map(|it| Rc::clone(&it.old))
+        .unwrap_or(subject)
+}
+
 /// Keeps the first mistake.
 fn noted<T>(checked: Result<T, Finding>) -> Option<T> {
     checked.map_err(|finding| notes(|it| _ = it.finding.get_or_insert(finding))).ok()
@@ -145,9 +158,11 @@ impl Clone for Watched {
 
 impl Default for Watched {
     fn default() -> Self {
-        let subject = subject();
+        let subject = program();
         let own = (subject.begin)();
-        noted(notes(|it| it.samples.begins(&subject, &*own)));
+        if !upgrade::runs_old() {
+            noted(notes(|it| it.samples.begins(&subject, &*own)));
+        }
         Self { own, origin: Origin::Default, merged: Default::default() }
     }
 }
@@ -162,8 +177,29 @@ impl Serialize for Watched {
 impl<'de> Deserialize<'de> for Watched {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let (own, merged): (Vec<u8>, _) = Deserialize::deserialize(from)?;
-        let own = (subject().decode)(&own).ok_or_else(|| de::Error::custom("no state"))?;
+        let own = (program().decode)(&own).ok_or_else(|| de::Error::custom("no state"))?;
         Ok(Self { own, origin: Origin::Decoded, merged })
+    }
+}
+
+/// The state of a node with the new version, in the form of the old one.
+#[derive(Serialize, Deserialize)]
+struct Earlier(Vec<u8>, (SortedSet<u32>, Counter));
+
+impl Earlier {
+    fn of(state: &Watched) -> Self {
+        let own = subject().upgrade.as_ref().and_then(|it| noted(it.written(&*state.own)));
+        Self(own.unwrap_or_default(), state.merged.clone())
+    }
+
+    /// The bytes of each correct node are checked when it applies a command. A liar's get no further here than at an old node.
+    fn read(self) -> Watched {
+        let own = subject().upgrade.as_ref().and_then(|it| it.read(&self.0).ok());
+        own.map_or_else(Watched::default, |own| Watched {
+            own,
+            origin: Origin::Decoded,
+            merged: self.1,
+        })
     }
 }
 
@@ -174,6 +210,10 @@ impl Watched {
         let effect = Effect::of(subject, before.copy(), cause)?;
         let restored = Effect::of_restored(subject, before, cause)?;
         effect.equals(&restored, case)?;
+        // Samples are repeated by the rules of the new version.
+        if upgrade::runs_old() || subject.former.is_some() {
+            return Ok(effect);
+        }
         notes(|Notes { samples, .. }| {
             let key = fold(0, &(before.encode(), cause));
             if let Some(sample) = samples.all.get(&key) {
@@ -217,6 +257,42 @@ impl Watched {
         Ok(effect)
     }
 
+    fn apply_as(&mut self, program: &Subject, at: Position, order: &Order) -> Vec<u8> {
+        let (subject, step) = (subject(), order.step);
+        let cause =
+            if let What::Own(command) = &order.what { Some((at, &command[..])) } else { None };
+        let applied = Applied { step, at, class: Self::class(order), state: 0, merged: None };
+        notes(|it| {
+            it.applied.push(applied);
+            if cause.is_some() && it.finding.is_none() {
+                it.last = Some((step, true));
+            }
+        });
+        let is_early = upgrade::runs_old() || program.former.is_some();
+        // Without a new version there is no raise, so the two programs must always agree.
+        let upgrade = subject.upgrade.as_ref().filter(|it| is_early || it.former.is_none());
+        let before = upgrade.and_then(|it| noted(it.written(&*self.own)));
+        let effect = noted(self.apply_checked(program, step, cause));
+        let former = upgrade.zip(before).and_then(|(it, before)| {
+            noted(it.compare(&subject, &before, cause).and_then(|()| it.written(&*self.own)))
+        });
+        if at.is_aside() {
+            self.merged.0.insert(step);
+            self.merged.1.add(at, 1);
+        }
+        let state =
+            fold(0, &(former.as_deref().or(effect.as_ref().map(Effect::encoding)), &self.merged.0));
+        notes(|it| {
+            it.new_commands += u64::from(cause.is_some_and(|it| subject.is_new(it.1)));
+            it.last.iter_mut().for_each(|last| last.1 = false);
+            if let Some(applied) = it.applied.last_mut() {
+                (applied.state, applied.merged) =
+                    (state, (cause.is_none() && !is_early).then(|| self.merged.0.clone()));
+            }
+        });
+        effect.map(|it| it.response().to_vec()).unwrap_or_default()
+    }
+
     /// Requires that a merge has kept the invariants.
     fn check_merged(&self, subject: &Subject) -> Result<(), Finding> {
         let Some(name) = subject.broken_by(&*self.own) else { return Ok(()) };
@@ -229,7 +305,7 @@ impl Watched {
 }
 
 /// Requires that two states have the same encoding.
-fn same(
+pub(super) fn same(
     subject: &Subject,
     one: &dyn State,
     other: &dyn State,
@@ -251,7 +327,7 @@ fn check_mergeable(
 ) -> Result<(), Finding> {
     let at = if at.is_aside() { at } else { laws::without_quorum(0, at.stamp.millis()) };
     let (mut after, mut part, mut merged) = (before.copy(), (subject.begin)(), before.copy());
-    after.apply(at, command).map_err(Finding::of_encoding)?;
+    after.apply(subject.former, at, command).map_err(Finding::of_encoding)?;
     part.merge(&*after);
     merged.merge(&*part);
     // A `merge` that adds would pass for a command that changes too much.
@@ -285,30 +361,27 @@ impl Application for Watched {
     type Answer = Vec<u8>;
 
     fn apply(&mut self, at: Position, order: &Order) -> Vec<u8> {
-        let (subject, step) = (subject(), order.step);
-        let cause =
-            if let What::Own(command) = &order.what { Some((at, &command[..])) } else { None };
-        let applied = Applied { step, at, class: Self::class(order), state: 0, merged: None };
-        notes(|it| {
-            it.applied.push(applied);
-            if cause.is_some() && it.finding.is_none() {
-                it.last = Some((step, true));
-            }
-        });
-        let effect = noted(self.apply_checked(&subject, step, cause));
-        if at.is_aside() {
-            self.merged.0.insert(step);
-            self.merged.1.add(at, 1);
-        }
-        let state = fold(0, &(effect.as_ref().map(Effect::encoding), &self.merged.0));
-        notes(|it| {
-            it.last.iter_mut().for_each(|last| last.1 = false);
-            if let Some(applied) = it.applied.last_mut() {
-                (applied.state, applied.merged) =
-                    (state, cause.is_none().then(|| self.merged.0.clone()));
-            }
-        });
-        effect.map(|it| it.response().to_vec()).unwrap_or_default()
+        self.apply_as(&program(), at, order)
+    }
+
+    /// The simulated versions are 1 and 2, whatever the user's are.
+    fn version() -> u32 {
+        1 + u32::from(program().upgrade.as_ref().is_some_and(|it| it.former.is_some()))
+    }
+
+    /// An old node refuses a new command too, because it cannot decode it.
+    fn version_needed_by(order: &Order) -> u32 {
+        1 + u32::from(matches!(&order.what, What::Own(it) if subject().is_new(it)))
+    }
+
+    fn former_state(_: u32) -> Option<Former<Self>> {
+        (Self::version() > 1).then(|| Former::new(Earlier::read, Earlier::of))
+    }
+
+    fn apply_former(&mut self, _: u32, at: Position, order: &Order) -> Vec<u8> {
+        let subject = subject();
+        let former = subject.upgrade.as_ref().and_then(|it| it.former);
+        self.apply_as(&Subject { former, ..(*subject).clone() }, at, order)
     }
 
     fn answer(&self, query: &Option<Vec<u8>>) -> Vec<u8> {
@@ -325,7 +398,7 @@ impl Application for Watched {
     }
 
     fn merge(&mut self, other: &Self) {
-        let subject = subject();
+        let subject = program();
         self.own.merge(&*other.own);
         self.merged.0.extend(&other.merged.0);
         self.merged.1.merge(&other.merged.1);
