@@ -1,0 +1,126 @@
+//! Another application, other types, and a program that is too old.
+
+use super::*;
+
+#[test]
+fn the_folder_of_another_application_is_refused() {
+    let mut site = Site::new(Raft, &["first"]);
+    site.send(Deliver(10)).unwrap();
+    if site.start(1, "counter").is_ok() {
+        let counted = wait(site.client::<Counter>().propose(5));
+        panic!(
+            "the counter answers {counted:?}, and the shop then starts with {:?}",
+            site.start(1, "first")
+        );
+    }
+    site.start(1, "first").unwrap();
+    assert_eq!(site.stock(), Ok(10));
+}
+
+/// The shop would read the 0 as `Clear`.
+#[test]
+fn the_client_of_another_application_changes_nothing() {
+    let site = Site::new(Raft, &["first"]);
+    site.send(Deliver(10)).unwrap();
+    let _ = wait(site.client::<Counter>().within(5 * SECOND).propose(0));
+    assert_eq!(site.stock().unwrap(), 10);
+}
+
+/// It has no name. The shop would read its 0 as `Clear`.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Stranger;
+
+impl Application for Stranger {
+    type Command = u8;
+    type Response = ();
+    type Query = u8;
+    type Answer = i64;
+
+    fn apply(&mut self, _: Position, _: &u8) {}
+
+    fn answer(&self, _: &u8) -> i64 {
+        0
+    }
+
+    fn class(command: &u8) -> Class {
+        [Class::Critical, Class::Normal, Class::Mergeable][usize::from(*command)]
+    }
+}
+
+#[track_caller]
+fn names(refusal: Result<(), String>, words: &str) {
+    assert!(refusal.as_ref().is_err_and(|it| it.contains(words)), "{refusal:?}");
+}
+
+fn strangers_are_refused(site: &Site) {
+    let on_tokio = site.client::<Stranger>();
+    let mut on_threads = quorate_std::Group::<Stranger>::connect(&site.plan.setup(), None).unwrap();
+    let mut guarantee = Guarantee::Linearizable;
+    if site.plan.signs() {
+        (on_threads, guarantee) = (on_threads.signed_by(keys(7)).unwrap(), Guarantee::Signed);
+    }
+    let commands = (0..3).flat_map(|it| [wait(on_tokio.propose(it)), on_threads.propose(it)]);
+    let reads = [wait(on_tokio.read(0, guarantee)), on_threads.read(0, guarantee)];
+    for outcome in commands.chain(reads.map(|it| it.map(drop))) {
+        assert!(
+            matches!(&outcome, Err(Failure::Refused(why)) if why.contains("`Command` is u8")),
+            "{outcome:?}"
+        );
+    }
+}
+
+fn only_what_fits_is_taken(kind: Kind, nodes: u64) {
+    let mut site = Site::new(kind, &Vec::from_iter((0..nodes).map(|_| "first")));
+    site.send(Deliver(10)).unwrap();
+    strangers_are_refused(&site);
+
+    // Earlier releases wrote no such file.
+    let folder = if matches!(kind, Hybrid | HybridCluster) { "1/council" } else { "1" };
+    fs::remove_file(site.plan.folder.join(folder).join("application")).unwrap();
+    site.start(1, "first").unwrap();
+    names(site.start(1, "command inserted"), "`Command.Sell` has place 4");
+    if kind != InDatabase {
+        names(site.start(1, "fields reordered"), "`State.sold` has place 1");
+    }
+    if nodes > 1 {
+        site.start(1, "new field").unwrap();
+    }
+    site.start(1, "first").unwrap();
+    assert_eq!(site.send(Deliver(0)), Ok(Response::Stock(10)));
+
+    (1..=nodes).for_each(|id| site.start(id, "new command").unwrap());
+    assert!(soon(LONG, || site.send(Refund(0)).is_ok()), "the version is not raised");
+    // A quorum has the raise on its disks.
+    (1..=nodes).for_each(|id| site.stop(id));
+    names((1..=nodes).try_for_each(|id| site.start(id, "first")), "start version 2");
+}
+
+#[test]
+fn a_raft_group_takes_only_what_fits() {
+    only_what_fits_is_taken(Raft, 3);
+}
+
+#[test]
+fn a_hybrid_group_takes_only_what_fits() {
+    only_what_fits_is_taken(Hybrid, 4);
+}
+
+#[test]
+fn a_council_takes_only_what_fits() {
+    only_what_fits_is_taken(Council, 4);
+}
+
+#[test]
+fn a_cluster_takes_only_what_fits() {
+    only_what_fits_is_taken(Cluster, 1);
+}
+
+#[test]
+fn a_hybrid_cluster_takes_only_what_fits() {
+    only_what_fits_is_taken(HybridCluster, 4);
+}
+
+#[test]
+fn a_database_takes_only_what_fits() {
+    only_what_fits_is_taken(InDatabase, 1);
+}
