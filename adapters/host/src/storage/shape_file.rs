@@ -3,16 +3,38 @@
 use super::platform::{Platform, read_file, replace_file};
 use super::sealed;
 use super::store::OpenError;
+use crate::config::ServerConfig;
 use crate::disk::folder::APPLICATION;
 use crate::disk::{self, Disk as _};
-use crate::service::application::shape::Stored;
+use crate::service::application::shape::{Program, Stored};
 use std::path::Path;
 
 /// The most bytes that are read.
 const MOST: u64 = 64 << 20;
 
-/// What the folder says, if anything. This changes nothing.
-pub(crate) fn read(platform: &impl Platform, data: &Path) -> Result<Option<Stored>, OpenError> {
+/// The folder with the file.
+pub(crate) fn folder_of(config: &ServerConfig) -> &Path {
+    match config {
+        ServerConfig::Raft(it, _) => &it.node.data,
+        ServerConfig::Hybrid(it, _) => &it.council.data,
+        ServerConfig::HybridCluster(it, _) => &it.directory.council.data,
+        ServerConfig::Council(it, _) => &it.data,
+        ServerConfig::Cluster(it) => &it.node.data,
+    }
+}
+
+/// What the file says, and what it must say once this program uses the folder. This changes nothing.
+pub(crate) fn check(
+    platform: &impl Platform,
+    data: &Path,
+    program: Program,
+) -> Result<(Option<Stored>, Stored), OpenError> {
+    let stored = read(platform, data)?;
+    let own = program.after(stored.as_ref()).map_err(|why| refusal(data, &why))?;
+    Ok((stored, own))
+}
+
+fn read(platform: &impl Platform, data: &Path) -> Result<Option<Stored>, OpenError> {
     let bytes = || -> Result<_, disk::Error> {
         if !platform.has(data)? {
             return Ok(None);
@@ -32,7 +54,7 @@ pub(crate) fn write(platform: &impl Platform, data: &Path, it: &Stored) -> Resul
 }
 
 /// Refuses a folder because of this file.
-pub(crate) fn refusal(data: &Path, why: &str) -> OpenError {
+fn refusal(data: &Path, why: &str) -> OpenError {
     OpenError::Application(format!(
         "this program could misread the data folder {}: {why}. If you are sure that it reads the data rightly, remove the file \
          `{APPLICATION}` there",

@@ -124,3 +124,13 @@ fn a_hybrid_cluster_takes_only_what_fits() {
 fn a_database_takes_only_what_fits() {
     only_what_fits_is_taken(InDatabase, 1);
 }
+
+#[test]
+fn another_application_does_not_recover_the_folder() {
+    let mut site = Site::new(Raft, &["first"]);
+    site.stop(1);
+    let recovered = quorate_std::recover(quorate_std::Recovery::raft_application::<Counter>(
+        site.plan.config(1),
+    ));
+    names(recovered.map(drop).map_err(|it| it.to_string()), "belongs to the application \"shop\"");
+}

@@ -15,13 +15,7 @@ impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
     /// When the members change, the node goes on by itself.
     #[must_use]
     pub fn application(config: ServerConfig) -> Self {
-        let data = match &config {
-            ServerConfig::Raft(it, _) => it.node.data.clone(),
-            ServerConfig::Hybrid(it, _) => it.council.data.clone(),
-            ServerConfig::HybridCluster(it, _) => it.directory.council.data.clone(),
-            ServerConfig::Council(it, _) => it.data.clone(),
-            ServerConfig::Cluster(it) => it.node.data.clone(),
-        };
+        let data = shape_file::folder_of(&config).to_owned();
         let builder = match config {
             ServerConfig::Raft(..) => return Self::raft_application(config),
             ServerConfig::Hybrid(it, mut settings) => {
@@ -76,9 +70,8 @@ impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
     pub(super) fn guarding(mut self, data: PathBuf) -> Self {
         let open = self.open;
         self.open = Box::new(move |choices, platform, now| {
-            let stored = shape_file::read(platform, &data).map_err(StartError::Open)?;
-            let own = Program::of::<A>().after(stored.as_ref());
-            let own = own.map_err(|why| StartError::Open(shape_file::refusal(&data, &why)))?;
+            let (stored, own) =
+                shape_file::check(platform, &data, Program::of::<A>()).map_err(StartError::Open)?;
             let last = stored.as_ref().map_or(0, |it| it.version);
             let opened =
                 open(choices, platform, now).map_err(|it| explained(it, own.version, last))?;

@@ -10,8 +10,10 @@ use crate::client::session::Failure;
 use crate::clock::Clock;
 use crate::config::{GroupSetup, ServerConfig};
 use crate::service::application::Application;
-use crate::service::database::{self, Database};
+use crate::service::application::shape::Program;
+use crate::service::database::{self, Database, OnDisk};
 use crate::storage::backup::{self, Begun};
+use crate::storage::{platform::Os, shape_file};
 use crate::tls::Identity;
 use kinds::Plan;
 use network::Network;
@@ -75,6 +77,7 @@ pub struct Recovery {
     config: ServerConfig,
     options: Options,
     begin: Begin,
+    program: fn() -> Program,
 }
 
 #[derive(Default)]
@@ -91,18 +94,18 @@ impl fmt::Debug for Recovery {
 }
 
 impl Recovery {
-    fn new(config: ServerConfig, begin: Begin) -> Self {
-        Self { config, options: Options::default(), begin }
+    fn new<A: Application>(config: ServerConfig, begin: Begin) -> Self {
+        Self { config, options: Options::default(), begin, program: Program::of::<A> }
     }
 
     /// For a node of [`Builder::application`](crate::server::Builder::application).
     pub fn application<A: Application>(config: ServerConfig) -> Self {
-        Self::new(config, Box::new(|it| it.application::<A>()))
+        Self::new::<A>(config, Box::new(|it| it.application::<A>()))
     }
 
     /// For a node of [`Builder::raft_application`](crate::server::Builder::raft_application). It compiles that kind alone.
     pub fn raft_application<A: Application>(config: ServerConfig) -> Self {
-        Self::new(config, Box::new(|it| it.raft::<A>()))
+        Self::new::<A>(config, Box::new(|it| it.raft::<A>()))
     }
 
     /// For a node of [`Builder::database`](crate::server::Builder::database). `open` also gets a folder that is moved afterwards.
@@ -110,7 +113,7 @@ impl Recovery {
         config: ServerConfig,
         open: impl Fn(&Path) -> Result<D, database::Error> + Send + 'static,
     ) -> Self {
-        Self::new(config, Box::new(move |it| it.database(&open)))
+        Self::new::<OnDisk<D>>(config, Box::new(move |it| it.database(&open)))
     }
 
     /// For a node of [`Builder::databases`](crate::server::Builder::databases). `open` also gets folders that are moved afterwards.
@@ -118,7 +121,7 @@ impl Recovery {
         config: ServerConfig,
         open: impl Fn(GroupId, &Path) -> Result<D, database::Error> + Send + 'static,
     ) -> Self {
-        Self::new(config, Box::new(move |it| it.databases(&open)))
+        Self::new::<OnDisk<D>>(config, Box::new(move |it| it.databases(&open)))
     }
 
     /// Where members may lie: the setup of the lost group, whose members must have signed the backup.
@@ -179,7 +182,11 @@ pub fn begin<N: Network>(
     backup: Option<&Path>,
     network: fn(Option<Identity>) -> N,
 ) -> Result<Recovered, Error> {
-    let Recovery { config, options, begin } = recovery;
+    let Recovery { config, options, begin, program } = recovery;
+    if backup.is_none() {
+        shape_file::check(&Os, shape_file::folder_of(&config), program())
+            .map_err(|it| Error::Refused(it.to_string()))?;
+    }
     let network = &network(match &config {
         ServerConfig::Raft(_, settings) => settings.identity.clone(),
         ServerConfig::Cluster(it) => it.identity.clone(),

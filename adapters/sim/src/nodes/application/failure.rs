@@ -76,7 +76,7 @@ impl Mistake {
             }
             Self::Invariant => "Let `apply` refuse such a command, with a response that says so.",
             Self::Panic => {
-                "Every node applies a committed command, so a panic ends all of them. Let `apply` return a response that says \
+                "Every node applies a committed command, so a panic stops the group. Let `apply` return a response that says \
                  what is wrong."
             }
             Self::ChangedRule => {
@@ -86,8 +86,7 @@ impl Mistake {
                 "Count `version` up, and let `version_needed_by` return it for this command."
             }
             Self::FormerState => {
-                "Let both functions of `former_state` keep every field of the old version. Until the raise a new field is not stored, \
-                 so `apply_former` must leave it as `former_state` makes it."
+                "Let both functions of `former_state` keep every field of the old version."
             }
             Self::Shape => {
                 "The encoding has no names. Add variants only at the end, and declare the old fields in `former_state`."

@@ -119,7 +119,7 @@ impl<A: Application> Simulation<A> {
     /// Rehearses the upgrade from an earlier [version](Application::version). All nodes begin with `Old`, and get this application one
     /// after the other, under the same faults. One goes back for a while. In the end the group must have raised its version.
     ///
-    /// Clients send all commands from the start, also those that `Old` lacks.
+    /// Clients send the commands that `Old` lacks before the raise too.
     ///
     /// ```
     /// # use quorate_host::service::application::Application;

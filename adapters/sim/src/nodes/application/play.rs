@@ -56,18 +56,11 @@ pub(super) fn play(subject: &Rc<Subject>, script: &Script, totals: Totals) -> Pl
         verdict
     });
     print!("{}", deployment.world.event_log.take().unwrap_or_default());
-    let of_group = verdict.err().map(|Violation { oracle, what }| {
-        let in_apply = notes.last.filter(|it| it.1).and_then(|it| script.steps.get(it.0 as usize));
-        match (oracle, in_apply.map(|it| it.action)) {
-            ("Q4", Some(Action::Command(it) | Action::Unsigned(it))) => {
-                let command = (subject.show_command)(&subject.commands[it]);
-                Finding::new(Mistake::Panic, format!("A node applies {command}; {what}"))
-            }
-            ("Q4", _) => Finding::new(Mistake::Panic, what),
-            _ => Finding::new(Mistake::Group, format!("{oracle}: {what}")),
-        }
+    let of_group = verdict.err().map(|Violation { oracle, what }| match oracle {
+        "Q4" => Finding::new(Mistake::Panic, what),
+        _ => Finding::new(Mistake::Group, format!("{oracle}: {what}")),
     });
-    let step = notes.last.map(|it| it.0);
+    let step = notes.last;
     let finding = notes.finding.take().or(of_group).map(|it| Finding { step, ..it });
     let mut totals = deployment.guests.totals;
     totals.runs += 1;

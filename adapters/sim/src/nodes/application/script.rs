@@ -146,6 +146,14 @@ impl Script {
                 Vec::from_iter((0..nodes).map(|it| ((first + it) % nodes, Action::Upgrade)));
             let before = 1 + rng.below(nodes as u64 - 1) as usize;
             all.splice(before..before, [(first, Action::GoBack), (first, Action::Upgrade)]);
+            // Members leave a new signed command unanswered until the raise, and its client sends nothing else meanwhile.
+            let waits = |it: usize| {
+                subject.is_new(&subject.commands[it])
+                    && (kind == Kind::Council || kind.is_hybrid() && is_critical(it))
+            };
+            steps.retain(|step| {
+                step.at > at / 3 || !matches!(step.action, Action::Command(it) if waits(it))
+            });
             // The second half of the run is for the raise and the new version.
             let pause = at / 2 / all.len() as u64 + 1;
             for ((node, action), nth) in all.into_iter().zip(1..) {

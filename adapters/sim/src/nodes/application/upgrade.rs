@@ -137,14 +137,16 @@ impl Upgrade {
         })
     }
 
-    /// Requires that both versions do the same to a stored state.
+    /// Requires that both versions do the same to the state of the present node.
     pub(super) fn compare(
         &self,
         subject: &Subject,
-        before: &[u8],
+        before: Box<dyn State>,
         cause: Cause<'_>,
     ) -> Result<(), Finding> {
-        let (mut old, mut new) = (self.read_by_old(before)?, self.read(before)?);
+        let stored = self.written(&*before)?;
+        let mut old = self.read_by_old(&stored)?;
+        let mut new = if runs_old() { self.read(&stored)? } else { before };
         self.check_way_back(&*old)?;
         let first = self.read_by_old(&self.written(&*(subject.begin)())?)?;
         same(&self.old, &*(self.old.begin)(), &*first, Mistake::ChangedRule, || {
@@ -179,11 +181,6 @@ impl Upgrade {
         let stored = self.written(&*new)?;
         same(&self.old, &*old, &*self.read_by_old(&stored)?, Mistake::ChangedRule, || {
             differ("state after")
-        })?;
-        same(subject, &*new, &*self.read(&stored)?, Mistake::FormerState, || {
-            format!(
-                "A node that applies {name} before the raise, and one that restores its snapshot, differ in the state:"
-            )
         })
     }
 }

@@ -8,6 +8,7 @@ use super::failure::{Finding, Mistake};
 use super::subject::{State, Subject};
 use super::upgrade;
 use crate::swarm::hash::fold;
+use crate::swarm::run::caught;
 use quorate::Position;
 use quorate_host::service::application::{Application, Class, Counter, Former, laws};
 use quorate_host::sorted::{SortedMap, SortedSet};
@@ -30,8 +31,8 @@ pub(super) struct Notes {
     pub(super) finding: Option<Finding>,
     /// The commands that were applied since the runtime last took these.
     pub(super) applied: Vec<Applied>,
-    /// The step whose command was applied last, and whether `apply` has yet to return.
-    pub(super) last: Option<(u32, bool)>,
+    /// The step whose command was applied last.
+    pub(super) last: Option<u32>,
     pub(super) restored: u64,
     pub(super) new_commands: u64,
     pub(super) samples: Samples,
@@ -114,6 +115,17 @@ fn program() -> Rc<Subject> {
 /// Keeps the first mistake.
 fn noted<T>(checked: Result<T, Finding>) -> Option<T> {
     checked.map_err(|finding| notes(|it| _ = it.finding.get_or_insert(finding))).ok()
+}
+
+/// The same for a call that may panic. A server would catch that, and go on.
+fn guarded<T>(doing: impl Fn() -> String, call: impl FnOnce() -> Result<T, Finding>) -> Option<T> {
+    let mut result = None;
+    let verdict = caught(|| {
+        result = noted(call());
+        Ok(())
+    });
+    noted(verdict.map_err(|it| Finding::new(Mistake::Panic, format!("{}; {}", doing(), it.what))));
+    result
 }
 
 /// What a client wants to be applied.
@@ -265,16 +277,23 @@ impl Watched {
         notes(|it| {
             it.applied.push(applied);
             if cause.is_some() && it.finding.is_none() {
-                it.last = Some((step, true));
+                it.last = Some(step);
             }
         });
         let is_early = upgrade::runs_old() || program.former.is_some();
         // Without a new version there is no raise, so the two programs must always agree.
         let upgrade = subject.upgrade.as_ref().filter(|it| is_early || it.former.is_none());
-        let before = upgrade.and_then(|it| noted(it.written(&*self.own)));
-        let effect = noted(self.apply_checked(program, step, cause));
-        let former = upgrade.zip(before).and_then(|(it, before)| {
-            noted(it.compare(&subject, &before, cause).and_then(|()| it.written(&*self.own)))
+        let before = upgrade.map(|it| (it, self.own.copy()));
+        let doing = || {
+            cause.map_or("A node answers a query".to_owned(), |it| {
+                format!("A node applies {}", (subject.show_command)(it.1))
+            })
+        };
+        let effect = guarded(doing, || self.apply_checked(program, step, cause));
+        let former = before.and_then(|(it, before)| {
+            guarded(doing, || {
+                it.compare(&subject, before, cause).and_then(|()| it.written(&*self.own))
+            })
         });
         if at.is_aside() {
             self.merged.0.insert(step);
@@ -284,7 +303,6 @@ impl Watched {
             fold(0, &(former.as_deref().or(effect.as_ref().map(Effect::encoding)), &self.merged.0));
         notes(|it| {
             it.new_commands += u64::from(cause.is_some_and(|it| subject.is_new(it.1)));
-            it.last.iter_mut().for_each(|last| last.1 = false);
             if let Some(applied) = it.applied.last_mut() {
                 (applied.state, applied.merged) =
                     (state, (cause.is_none() && !is_early).then(|| self.merged.0.clone()));
@@ -385,8 +403,9 @@ impl Application for Watched {
     }
 
     fn answer(&self, query: &Option<Vec<u8>>) -> Vec<u8> {
-        let answer = query.as_ref().map(|it| self.own.answer(it).map_err(Finding::of_encoding));
-        answer.and_then(noted).unwrap_or_default()
+        let doing = || "A node answers a query".to_owned();
+        let answer = |it| guarded(doing, || self.own.answer(it).map_err(Finding::of_encoding));
+        query.as_deref().and_then(answer).unwrap_or_default()
     }
 
     fn class(order: &Order) -> Class {
@@ -399,10 +418,15 @@ impl Application for Watched {
 
     fn merge(&mut self, other: &Self) {
         let subject = program();
-        self.own.merge(&*other.own);
+        guarded(
+            || "A node merges two states".to_owned(),
+            || {
+                self.own.merge(&*other.own);
+                check_idempotent(&subject, &*self.own, &*other.own)
+            },
+        );
         self.merged.0.extend(&other.merged.0);
         self.merged.1.merge(&other.merged.1);
-        noted(check_idempotent(&subject, &*self.own, &*other.own));
         let (changes, counted) = (self.merged.0.len() as i64, self.merged.1.get());
         if changes != counted {
             let what =
