@@ -92,7 +92,10 @@ fn only_what_fits_is_taken(kind: Kind, nodes: u64) {
     assert!(soon(LONG, || site.send(Refund(0)).is_ok()), "the version is not raised");
     // A quorum has the raise on its disks.
     (1..=nodes).for_each(|id| site.stop(id));
-    names((1..=nodes).try_for_each(|id| site.start(id, "first")), "start version 2");
+    (1..=nodes).for_each(|id| drop(site.start(id, "first")));
+    // The node of a hybrid cluster learns the version from its directory, once it runs.
+    let names_both = |why: String| why.contains("version 1") && why.contains("version 2");
+    assert!(soon(LONG, || (1..=nodes).filter_map(|id| site.end(id)).any(names_both)));
 }
 
 #[test]
