@@ -8,6 +8,7 @@ use crate::group::cluster::directory::{DIRECTORY, Directory, HIGHEST, MOST};
 use crate::group::cluster::map::change::FIRST_EPOCH;
 use crate::group::cluster::state::State;
 use crate::group::cluster::{anew, backup, wire};
+use crate::group::raft::database::Entries as _;
 use crate::service::Service;
 use crate::service::application::Hosted;
 use crate::service::database::{Database, Error as Failed, OnDisk};
@@ -21,7 +22,9 @@ use crate::storage::divergence::merged_at;
 use crate::storage::platform::{Os, Platform as _};
 use crate::storage::shared_log::{SharedLog, Task, options};
 use crate::storage::store::OpenError;
-use quorate::id::{GroupId, Incarnation, Index, NodeId};
+use quorate::hlc::Stamp;
+use quorate::id::{EntryId, GroupId, Incarnation, Index, NodeId};
+use quorate::replica::Body;
 use quorate::time::{Now, Wall};
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -47,6 +50,9 @@ pub struct Remains {
     former: Option<(u64, Lock)>,
 }
 
+/// A group, the folder of its database, and the entries of its log.
+type Left<C> = (GroupId, PathBuf, Vec<(EntryId, Stamp, Body<C>)>);
+
 impl Remains {
     /// Reads the data folder of a node that does not run, and applies everything in its logs, whether it was committed or not. The
     /// folder stays locked, and its data unchanged. `state` makes the state of a new group.
@@ -66,12 +72,12 @@ impl Remains {
         Self::read(config, state, now).map(|it| it.0)
     }
 
-    /// The same. If the states are databases, it returns their folders in place of backups.
+    /// The same. If the states are databases, it returns their folders and logs in place of backups.
     pub(super) fn read<S: Service>(
         config: &Config,
         state: impl Fn() -> S + Send + 'static,
         now: Now,
-    ) -> Result<(Self, Vec<(GroupId, PathBuf)>), Error> {
+    ) -> Result<(Self, Vec<Left<S::Command>>), Error> {
         let (data, me) = (&config.node.data, NodeId::new(config.node.id));
         let lock = folder::lock(data, &data.display().to_string())?;
         let folder = Folder::open_at(
@@ -93,8 +99,14 @@ impl Remains {
             it.others = anew::former_nodes(&opened.asides);
         }
         let mut databases = Vec::from_iter(driver.replicas().map(|(group, since)| {
-            (group, data.join(database::FOLDER).join(database::subfolder(group, since)))
+            (group, data.join(database::FOLDER).join(database::subfolder(group, since)), Vec::new())
         }));
+        for (group, _, log) in databases.iter_mut().filter(|_| S::IS_DETACHED) {
+            *log = driver
+                .salvage(*group)
+                .map(|it| it.copies(Index::ZERO, it.applied().entry.index))
+                .unwrap_or_default();
+        }
         let mut directory = None;
         for group in
             Vec::from_iter(driver.node().groups().filter(|it| !S::IS_DETACHED || *it == DIRECTORY))
@@ -131,8 +143,9 @@ impl Remains {
         it.unmerged.retain(|key, records| {
             key.0 != wire::NODES && records.first().is_some_and(|it| merged_at(it).is_none())
         });
-        databases
-            .retain(|(group, folder)| !it.inventory.was_removed(group.number()) && folder.exists());
+        databases.retain(|(group, folder, _)| {
+            !it.inventory.was_removed(group.number()) && folder.exists()
+        });
         Ok((Self { former: Some((former, lock)), ..it }, databases))
     }
 

@@ -83,6 +83,11 @@ fn begins_anew<A: Application<Answer: PartialEq + Debug, Query: Clone>>(
 
     assert!(refusal(restore(recovery(config(1, "1")), &backup)).contains("use an empty folder"));
     assert!(refusal(recover(recovery(config(1, "new")))).contains("holds no data"));
+    // As after a crash before the first sync of a database: only the log has the commands.
+    for it in std::fs::read_dir(folder.path().join("1/database")).into_iter().flatten() {
+        let path = it.unwrap().path();
+        std::fs::remove_file(if is_cluster { path.join("count") } else { path }).unwrap();
+    }
     assert!(recover(recovery(config(1, "1"))).unwrap().former.unwrap().exists());
     assert!(refusal(recover(recovery(config(1, "1")))).contains("recovered before"));
     if is_cluster {

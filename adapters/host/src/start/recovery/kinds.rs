@@ -6,15 +6,17 @@ use super::{Error, NOT_A_COUNCIL, Options, Recovered, saved};
 use crate::clock::Clock;
 use crate::config::{Config, ServerConfig, cluster};
 use crate::disk::folder;
+use crate::group::raft::database::Entries as _;
 use crate::group::running::named;
 use crate::service::application::{Application, Hosted};
 use crate::service::database::{self, Database, OnDisk};
 use crate::start::anew::Remains;
 use crate::start::certified::{Position, Trust};
+use crate::start::cluster::LIMITS;
 use crate::storage::backup::{self, Survivor, replacing};
-use crate::storage::database::{FOLDER, spool};
-use quorate::id::{GroupId, NodeId};
-use std::fs::{self, File};
+use crate::storage::database::{FOLDER, Kept, spool};
+use quorate::id::{GroupId, Index, NodeId};
+use std::fs;
 use std::path::{Path, PathBuf};
 
 const OTHER_KIND: &str = "the configuration or the state is for another kind of node; use the function of `Recovery` that has the \
@@ -46,12 +48,18 @@ fn still_runs(node: NodeId, address: &str) -> Result<(), Error> {
 fn export<D: Database>(
     data: &Path,
     group: u64,
-    database: Opened<D>,
+    (folder, log, sessions): (&Path, Vec<Kept<D>>, usize),
+    open: &dyn Fn(&Path) -> Opened<D>,
 ) -> Result<Option<PathBuf>, Error> {
-    let (folder, database) = (data.join(spool::FOLDER), database.map_err(backup::Error::Database)?);
-    let path = saved::file_of(&folder, group);
-    let file = fs::create_dir_all(&folder).and_then(|()| File::create(&path));
-    let has_entry = backup::export_if_used(database, file.map_err(saved::not_written(&folder))?)?;
+    let transfers = data.join(spool::FOLDER);
+    let (path, copy) = (saved::file_of(&transfers, group), transfers.join("copy"));
+    // An interrupted recovery may have left one.
+    let _ = fs::remove_dir_all(&copy);
+    fs::create_dir_all(&copy).map_err(saved::not_written(&copy))?;
+    let has_entry = open(folder)
+        .and_then(|it| backup::export_with_log(it, (log, sessions), || open(&copy), &path));
+    fs::remove_dir_all(&copy).map_err(saved::not_written(&copy))?;
+    let has_entry = has_entry.map_err(backup::Error::Database)?;
     Ok(has_entry.then_some(path))
 }
 
@@ -105,10 +113,16 @@ impl Plan<'_> {
             let former =
                 folder::incarnation_in(data).filter(|_| folder.exists()).ok_or_else(empty)?;
             // It has the lock while the database is read.
-            let survivor =
+            let mut survivor =
                 Survivor::read(config, Hosted::<OnDisk<D>>::default(), self.clock.now())?;
             self.check_alone(config, survivor.others())?;
-            (export(data, config.group.id, open(&folder))?.ok_or_else(empty)?, former)
+            survivor.replica.apply_whole_log();
+            let log = survivor.replica.copies(Index::ZERO, survivor.replica.applied().entry.index);
+            let sessions = survivor.replica.raft().config().limits.sessions;
+            (
+                export(data, config.group.id, (&folder, log, sessions), open)?.ok_or_else(empty)?,
+                former,
+            )
         };
         let export = backup::Export::in_file::<D>(&file)?;
         Ok(Recovered::of(export.begin_group(config, open, former, self.clock.now())?, Vec::new()))
@@ -151,8 +165,13 @@ impl Plan<'_> {
             return Err(backup::Error::Empty { folder: data.clone() }.into());
         };
         self.check_cluster(config, &remains)?;
-        for (group, folder) in databases {
-            files.extend(export(data, group.number(), open(group, &folder))?.map(|it| (group, it)));
+        for (group, folder, log) in databases {
+            files.extend(
+                export(data, group.number(), (&folder, log, LIMITS.sessions), &|it| {
+                    open(group, it)
+                })?
+                .map(|it| (group, it)),
+            );
         }
         for (group, file) in &files {
             remains

@@ -157,7 +157,7 @@ pub fn begun_alone(config: &Config) -> Option<u64> {
 #[derive(Debug)]
 pub struct Survivor<S: Service + Mergeable> {
     config: Config,
-    pub(super) replica: Replica<S>,
+    pub(crate) replica: Replica<S>,
     /// The changes that the node has taken without a quorum.
     aside: Option<Document<S::Place, S::Data>>,
     book: Book,
@@ -182,6 +182,9 @@ impl<S: Service + Mergeable> Survivor<S> {
         refuse_database(&Os, data)?;
         let mut it = Self::read(config, state, now)?;
         it.replica.apply_whole_log();
+        if let Some(why) = it.replica.state().vitals().and_then(|it| it.panic.as_ref()) {
+            return Err(OpenError::Groups(why.to_string()).into());
+        }
         if it.replica.applied().entry.index == Index::ZERO { Err(is_empty()) } else { Ok(it) }
     }
 

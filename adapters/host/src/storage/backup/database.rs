@@ -8,7 +8,7 @@ use crate::disk::folder::{self, StateLimits};
 use crate::service::application::Hosted;
 use crate::service::database::{self, Database, OnDisk};
 use crate::storage::database::blocks::Reader;
-use crate::storage::database::{FOLDER, Head, NotInstalled, Worker, export, head_of};
+use crate::storage::database::{FOLDER, Head, Kept, NotInstalled, Worker, export, head_of};
 use crate::storage::platform::{Os, Platform as _};
 use quorate::Position;
 use quorate::id::Index;
@@ -40,19 +40,38 @@ pub fn restore_database<D: Database>(
 /// [`Error::Database`], if the database or `to` has failed.
 pub fn export_database<D: Database>(database: D, to: impl Write) -> Result<(), Error> {
     let unused = "it has no entry of any group; open the folder that a node has used";
-    export_if_used(database, to)?.then_some(()).ok_or_else(|| Error::Database(unused.into()))
-}
-
-/// The same. Returns whether the database has an entry.
-pub(crate) fn export_if_used<D: Database>(database: D, to: impl Write) -> Result<bool, Error> {
     let write = || {
         let mut worker = Worker::read(database, Limits::default().sessions)?;
         if worker.progress().0 == Index::ZERO {
-            return Ok(false);
+            return Err(unused.into());
         }
-        export::<D>(&worker.head()?, &worker.view()?, to).map(|()| true)
+        export::<D>(&worker.head()?, &worker.view()?, to)
     };
     write().map_err(Error::Database)
+}
+
+/// Writes the backup of a database after the rest of its `log`, whether that was committed or not. A `copy` applies these entries, so
+/// the node can still return to its group. Returns whether there is any entry.
+pub(crate) fn export_with_log<D: Database>(
+    database: D,
+    (log, sessions): (Vec<Kept<D>>, usize),
+    copy: impl FnOnce() -> Result<D, database::Error>,
+    to: &Path,
+) -> Result<bool, database::Error> {
+    let mut worker = Worker::read(database, sessions)?;
+    let (applied, _) = worker.progress();
+    export::<D>(&worker.head()?, &worker.view()?, File::create(to)?)?;
+    drop(worker);
+    if !log.iter().any(|it| it.0.index == applied.next()) {
+        return Ok(applied > Index::ZERO);
+    }
+    let (mut worker, mut from) = (Worker::read(copy()?, sessions)?, Reader::new(File::open(to)?));
+    worker.import(&head_of(&mut from)?, &mut from).map_err(|it| match it {
+        NotInstalled::File(why) => why.into(),
+        NotInstalled::Database(why) => why,
+    })?;
+    worker.apply(log, false, |_, _| {})?;
+    export::<D>(&worker.head()?, &worker.view()?, File::create(to)?).map(|()| true)
 }
 
 /// A backup whose head is read.

@@ -34,7 +34,7 @@ pub use begin::{
     restore_within,
 };
 pub(crate) use begin::{empty_replica, replica_of};
-pub(crate) use database::{Export, export_if_used};
+pub(crate) use database::{Export, export_with_log};
 pub use database::{export_database, restore_database};
 pub use file::{Backup, Damaged};
 pub use first_start::begin_now;
