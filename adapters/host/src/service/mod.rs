@@ -13,6 +13,7 @@ pub(crate) mod queries;
 pub mod rules;
 pub(crate) mod size;
 
+pub(crate) mod canonical;
 pub(crate) mod fingerprint;
 mod interface;
 pub(crate) mod vitals;

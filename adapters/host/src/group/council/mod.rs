@@ -31,6 +31,7 @@ pub use status::{MemberStatus, MemberSummary, StatusQuestion};
 pub use wire::{Heard, Packet, Payload, Understood, check};
 
 use crate::service::Service;
+use crate::service::canonical::Canonical;
 use crate::service::vitals::guarded;
 use quorate::pbft::Output;
 use serde::de::DeserializeOwned;
@@ -88,9 +89,9 @@ pub(crate) enum Said<R, A> {
     Panicked,
 }
 
-impl<R, A> Said<R, A> {
+impl<R, A> Said<R, Canonical<A>> {
     fn to<S: Service<Response = R, Answer = A>>(state: &S, query: &S::Query) -> Self {
-        guarded(|| state.answer(query)).map_or(Self::Panicked, Self::Read)
+        guarded(|| Canonical(state.answer(query))).map_or(Self::Panicked, Self::Read)
     }
 }
 

@@ -5,6 +5,7 @@
 
 use crate::group::council::{self, Answered, Asked, Understood};
 use crate::service::Service;
+use crate::service::canonical::Canonical;
 use crate::service::vitals::guarded;
 use crate::signing::LogHash;
 use crate::sorted::SortedMap;
@@ -141,7 +142,7 @@ impl<S: Service<Command: Codec>> Reads<S> {
             };
             let at = Position { entry: end.entry, stamp: end.stamp };
             reply(&read.request, at, &|| {
-                encode(epoch, guarded(|| state.answer(query)).ok().as_ref())
+                encode(epoch, guarded(|| Canonical(state.answer(query))).ok().as_ref())
             });
             false
         });

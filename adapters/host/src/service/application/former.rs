@@ -1,6 +1,7 @@
 //! The state of an earlier version of an application.
 
 use super::shape::Shape;
+use crate::service::canonical::Canonical;
 use crate::service::codec::readable;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -39,7 +40,7 @@ impl<A: 'static> Former<A> {
             read: Box::new(move |bytes| {
                 postcard::take_from_bytes(bytes).ok().map(|(it, rest)| (read(it), rest.is_empty()))
             }),
-            write: Box::new(move |state| readable::<F>(&write(state)).ok()),
+            write: Box::new(move |state| readable::<F>(&Canonical(write(state))).ok()),
             shape: Shape::of::<F>,
         }
     }

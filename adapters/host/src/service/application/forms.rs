@@ -1,6 +1,7 @@
 //! The bytes of a state. They have the form of the version that the group has, so the programs of all members can read them.
 
 use super::Application;
+use crate::service::canonical::Canonical;
 use crate::service::codec::readable;
 
 /// Precedes the version in a value that merges, from version 2 on. A value of version 1 is only the state.
@@ -10,7 +11,7 @@ const VERSIONED: &[u8] = b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\xffversion";
 pub(super) fn write<A: Application>(state: &A, version: u32) -> Option<Vec<u8>> {
     match A::former_state(version).filter(|_| version < A::version()) {
         Some(former) => (former.write)(state),
-        None => readable::<A>(state).ok(),
+        None => readable::<A>(&Canonical(state)).ok(),
     }
 }
 

@@ -4,6 +4,7 @@
 
 use super::transcript::Received;
 use super::{Application, MERGEABLE_BYTES};
+use crate::service::canonical::Canonical;
 use crate::service::codec::{RESPONSE_LOST, Serde, encode, readable};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::crdt::Delta;
@@ -120,7 +121,7 @@ impl<A: Application> Serialize for Response<A> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let (index, name) = match self {
             Self::Own(own) if to.is_human_readable() || readable::<A::Response>(own).is_ok() => {
-                return to.serialize_newtype_variant("Response", 0, "Own", own);
+                return to.serialize_newtype_variant("Response", 0, "Own", &Canonical(own));
             }
             Self::Done => (1, "Done"),
             Self::NotCertified => (2, "NotCertified"),

@@ -55,7 +55,7 @@ pub enum Class {
 /// A replicated state machine.
 ///
 /// A group begins with the [`Default`]. serde encodes the state and all four types, within the limits of
-/// [`Serde`](super::codec::Serde). A command may also have a `HashMap` or a `HashSet`. A node stores no state and no response
+/// [`Serde`](super::codec::Serde). All may also have a `HashMap` or a `HashSet`. A node stores no state and no response
 /// that serde cannot decode. A node clones a large state for
 /// each snapshot, and encodes the clone on another thread. A state that is slow, or above 256 MiB, is a
 /// [`Database`](super::database::Database).
@@ -189,6 +189,9 @@ pub trait Application: Clone + Default + Serialize + DeserializeOwned + Send + '
 
     /// A command that the group applies by itself once its time has passed the timestamp. Applying it must change what is due. It
     /// may arrive twice, or after another command has made it needless, so `apply` must check it.
+    ///
+    /// A node asks after each command, so this must be quick. What a later version makes due in another way must be a
+    /// [new command](Self::version_needed_by), because members with both programs must agree on it.
     fn due(&self) -> Option<(Stamp, Self::Command)> {
         None
     }

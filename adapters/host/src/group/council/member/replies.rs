@@ -62,7 +62,7 @@ impl Replies {
     ) -> Option<()> {
         let last = council.answer(client)?;
         let (sequence, at) = (last.sequence, last.at);
-        let answer: Said<S::Response, S::Answer> = match &last.response {
+        let answer = match &last.response {
             Some(response) => Said::Done(response.clone()),
             None => {
                 // A read is answered once, from the state at its position. Later requests for it repeat that
