@@ -30,21 +30,35 @@ struct Peer {
     state: (Index, Option<usize>),
     heard_at: Instant,
     mismatch: Option<[Index; 2]>,
+    /// Its hash that has differed, if the mismatch is one of the states.
+    other_state: Option<StateHash>,
+    /// Marks up to this entry show nothing new.
+    mended_at: Index,
 }
 
 impl Peer {
+    /// Whether what has differed is equal again, as after a mended program has replayed the log.
+    fn is_mended(&self, theirs: Mark, own: Mark) -> bool {
+        let equal = own.state.filter(|_| theirs.state == own.state);
+        self.mismatch.is_some_and(|[_, last]| last <= own.entry)
+            && self.responses.is_some_and(|it| it.1 == theirs.responses.wrapping_sub(own.responses))
+            && self
+                .other_state
+                .is_none_or(|other| equal.is_some_and(|it| it.budget >= other.budget))
+    }
+
     /// What differs, and after which entry it has begun to.
     fn compare(&mut self, theirs: Mark, own: Mark) -> Option<(&'static str, Index)> {
         let offset = theirs.responses.wrapping_sub(own.responses);
-        if self.responses.is_none_or(|it| it.0 < own.entry)
-            && let Some((equal, _)) =
-                self.responses.replace((own.entry, offset)).filter(|it| it.1 != offset)
-        {
-            return Some(("responses", equal));
+        match self.responses {
+            Some((at, _)) if at >= own.entry => {}
+            Some((equal, before)) if before != offset => return Some(("responses", equal)),
+            _ => self.responses = Some((own.entry, offset)),
         }
         let (one, other) = theirs.state.zip(own.state).filter(|it| it.0.budget == it.1.budget)?;
         let (equal, budget) = self.state;
         if one != other {
+            self.other_state = Some(one);
             // A lower budget may have left out the part that differs.
             return Some((
                 "states",
@@ -124,19 +138,27 @@ impl Comparison {
                     state: (Index::ZERO, None),
                     heard_at: now,
                     mismatch: None,
+                    other_state: None,
+                    mended_at: Index::ZERO,
                 },
             );
         }
-        let peer = self.peers.get_mut(&from).filter(|it| it.mismatch.is_none())?;
+        let peer = self.peers.get_mut(&from)?;
         peer.heard_at = now;
         if let Some(it) = theirs.last.state.filter(|_| theirs.last.entry == own.last.entry) {
             own.last.state =
                 own.last.state.or_else(|| hash(it.budget.unwrap_or(0).min(*BUDGET.end())));
         }
         let pairs = theirs.marks.into_iter().zip(own.marks).rev().chain([(theirs.last, own.last)]);
-        let ((what, equal), last) = pairs
-            .filter(|it| it.0.entry == it.1.entry && it.0.entry > Index::ZERO)
-            .find_map(|(theirs, own)| Some((peer.compare(theirs, own)?, own.entry)))?;
+        let mended_at = peer.mended_at;
+        let mut pairs = pairs.filter(|it| it.0.entry == it.1.entry && it.0.entry > mended_at);
+        if peer.mismatch.is_some() {
+            let (_, own) = pairs.find(|it| peer.is_mended(it.0, it.1))?;
+            (peer.mismatch, peer.other_state, peer.mended_at) = (None, None, own.entry);
+            return None;
+        }
+        let ((what, equal), last) =
+            pairs.find_map(|(theirs, own)| Some((peer.compare(theirs, own)?, own.entry)))?;
         let [first, last] = *peer.mismatch.insert([equal.next(), last]);
         let text = format!(
             "the {what} of this {noun} and of {noun} {from} differ, because of one of the entries {first} to {last}; let `apply` depend \

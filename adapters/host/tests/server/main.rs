@@ -38,6 +38,7 @@ mod queues;
 mod read_lease;
 mod refounding;
 mod regions;
+mod releases;
 mod renewal;
 mod replacements;
 mod restores;

@@ -16,6 +16,8 @@ const SHORTEST_ROUND: Span = Span::millis(500);
 
 /// For so many rounds without an answer of some member, a raise is still expected.
 const PATIENCE: u32 = 3;
+/// After so many rounds in which it was expected, it is overdue. A liar can keep it expected for ever.
+const LONGEST_WAIT: u32 = 12;
 
 /// Whether these bytes are meant as a [`Message`].
 pub(crate) fn is_meant(bytes: &[u8]) -> bool {
@@ -130,6 +132,10 @@ pub(crate) struct Agreement {
     held_by: [Members; 2],
     /// In how many rounds in a row the version was held back. An answer with the present version counts for all patience.
     held_for: u32,
+    /// In how many rounds a higher version was expected.
+    expected_for: u32,
+    /// The members that have sent anything.
+    heard: Members,
 }
 
 impl Agreement {
@@ -141,6 +147,8 @@ impl Agreement {
             most: RulesNumber::NEWEST.into(),
             rules: Edition::default(),
             held_for: 0,
+            expected_for: 0,
+            heard: Members::NONE,
             round: None,
             decrees,
             held_by,
@@ -191,6 +199,10 @@ impl Agreement {
         message: Message,
         is_valid: &dyn Fn(Edition, Option<Signature>) -> bool,
     ) -> Option<Message> {
+        if !self.heard.contains(from) {
+            // The members of a new group may start one by one.
+            (self.heard, self.held_for) = (self.heard.with(from), 0);
+        }
         match (message, &mut self.round) {
             (Message::Question { round }, _) => {
                 let Edition { rules, version } = self.knows();
@@ -226,6 +238,9 @@ impl Agreement {
         sign: &dyn Fn(Edition) -> Option<Signature>,
     ) -> (Vec<Message>, Option<RulesNumber>) {
         let risen = Some(group.rules.rules).filter(|it| *it > self.rules.rules);
+        if group.rules.version > self.rules.version {
+            self.expected_for = 0;
+        }
         self.rules = group.rules;
         self.decrees.retain(|from, it| {
             it.to.exceeds(group.rules) && now < it.until && group.members.contains(*from)
@@ -254,6 +269,9 @@ impl Agreement {
             };
             let Edition { version, rules } = group.rules;
             self.held_by = [others(&|it| it.rules > rules), others(&|it| it.version > version)];
+            // Without a quorum no command waits for the raise.
+            let counts = u32::from(last.answers.len() >= group.quorum && self.held_for < PATIENCE);
+            self.expected_for = self.expected_for.saturating_add(counts);
             self.held_for = match self.held_by[1] {
                 Members::NONE => 0,
                 some if some.iter().any(|it| last.answers.contains_key(&it)) => PATIENCE,
@@ -309,6 +327,11 @@ impl Agreement {
     /// Whether the version is about to rise above this one, as far as this member knows.
     pub(crate) fn expects_more_than(&self, version: u32) -> bool {
         self.knows().version > version && self.held_for < PATIENCE
+    }
+
+    /// Whether that has been so for too long.
+    pub(crate) const fn is_overdue(&self) -> bool {
+        self.expected_for >= LONGEST_WAIT
     }
 
     /// What to show to operators while the state has this number.

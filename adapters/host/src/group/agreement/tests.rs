@@ -107,7 +107,7 @@ fn only_valid_and_fresh_decrees_of_members_count() {
     member.ask();
     member.hear(2, decree(NEWEST.number()));
     let signers = vec![(Slot::new(1), None), (Slot::new(2), None)];
-    assert_eq!(member.0.take_raise(2), Some((NEWEST, signers)));
+    assert_eq!(member.0.take_raise(2), Some((NEWEST.into(), signers)));
     member.ask();
     assert!(member.0.take_raise(2).is_none(), "that of 1 is too old");
 }

@@ -16,6 +16,7 @@ use quorate::pbft::{Checkpoint, Message};
 use quorate::rules::RAISER;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// The most bytes in a payload. A member holds the payloads of several windows.
 pub(super) const MOST_PAYLOAD: usize = 256 << 10;
@@ -196,7 +197,10 @@ pub(super) fn read<S: Service>(
     signed: Request,
 ) -> Result<Understood<S>, Rejected> {
     let asked: Asked<S::Command, S::Query> =
-        postcard::from_bytes(&signed.command).map_err(|_| Rejected::Unsound)?;
+        postcard::from_bytes(&signed.command).map_err(|_| {
+            verifier.has_unread.store(true, Ordering::Relaxed);
+            Rejected::Unsound
+        })?;
     let name = verifier.name_of(&signed);
     let (work, query) = match asked {
         // Members with an older program could not read a payload with this request.

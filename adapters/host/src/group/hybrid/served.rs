@@ -200,6 +200,11 @@ impl<S: Service<Command: Codec>> ServedMember<S> {
             }
         }
         let node = &mut self.member.node;
+        if S::IS_APPLICATION
+            && let Some(line) = self.member.council.line_about_dropped(now.mono)
+        {
+            out(Action::Line(line.by(node.driver.book().me().node)));
+        }
         node.host.tasks.drain(..).map(Action::Log).for_each(&mut out);
         node.host.record.to_log.drain(..).map(Action::Line).for_each(&mut out);
         let unmerged = node.driver.core_mut().disk().into_iter().flat_map(|it| it.tasks.drain(..));

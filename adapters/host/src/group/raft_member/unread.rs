@@ -14,6 +14,8 @@ const QUIET: Span = Span::secs(60);
 
 #[derive(Debug)]
 struct Stuck {
+    /// The sender. A liar must not make a member ignore another one.
+    from: u64,
     term: Term,
     until: Instant,
     /// The entry before the ones that it cannot decode, and the leader's commit index.
@@ -31,7 +33,7 @@ impl Unread {
     pub(crate) fn drops<C>(
         &mut self,
         now: Instant,
-        message: &MemberMessage<C>,
+        (from, message): (u64, &MemberMessage<C>),
         raft: &Raft,
         log: impl FnOnce(Line),
     ) -> bool {
@@ -51,11 +53,15 @@ impl Unread {
             }
             let until = now.after(raft.config().election_timeout.times(IGNORED));
             let after = prev.index.max(raft.commit());
-            self.0 = Some(Box::new(Stuck { term, until, after, commit, quiet_until }));
+            self.0 = Some(Box::new(Stuck { from, term, until, after, commit, quiet_until }));
         }
-        let Some(it) = self.0.as_mut().filter(|it| it.term == term) else {
+        let Some(it) = self.0.as_mut().filter(|_| term >= raft.term()) else {
             return message.is_unreadable();
         };
+        if (it.from, it.term) != (from, term) {
+            it.commit = commit.min(it.commit);
+            return false;
+        }
         it.commit = it.commit.max(commit);
         now < it.until || message.is_unreadable()
     }
@@ -64,6 +70,10 @@ impl Unread {
     pub(crate) fn correct(&self, status: Status) -> Status {
         let stuck = self.0.as_ref().filter(|it| status.commit <= it.after.number());
         let missing = stuck.map_or(0, |it| it.commit.number().saturating_sub(status.commit));
-        Status { commit: status.commit + missing, lag: status.lag + missing, ..status }
+        Status {
+            commit: status.commit + missing,
+            lag: status.lag.saturating_add(missing),
+            ..status
+        }
     }
 }

@@ -70,7 +70,7 @@ fn size_of(value: &impl Serialize) -> usize {
     postcard::serialize_with_flavor(value, Size::default()).unwrap_or(usize::MAX)
 }
 
-/// Applies a command by the rules of this version.
+/// Applies a command by the rules of this version, or of the first one that has it: a lying leader can put it just before the raise.
 #[inline]
 fn apply_in<A: Application>(
     state: &mut A,
@@ -78,6 +78,7 @@ fn apply_in<A: Application>(
     at: Position,
     command: &A::Command,
 ) -> A::Response {
+    let version = version.max(A::version_needed_by(command));
     if version < A::version() {
         state.apply_former(version, at, command)
     } else {
@@ -240,7 +241,15 @@ impl<A: Application> StateMachine for Hosted<A> {
         if self.has_failed() {
             return Response::Panicked;
         }
-        guarded(|| self.apply_unguarded(at, command)).unwrap_or_else(|message| {
+        let apply = || {
+            let response = self.apply_unguarded(at, command);
+            if !at.is_aside() {
+                // Only here can a panic in it stop the replica.
+                self.state.due();
+            }
+            response
+        };
+        guarded(apply).unwrap_or_else(|message| {
             self.vitals.panic = Some(Panicked(at.entry.index, message)).filter(|_| !at.is_aside());
             Response::Panicked
         })
@@ -251,7 +260,8 @@ impl<A: Application> StateMachine for Hosted<A> {
     }
 
     fn due(&self) -> Option<(Stamp, Command<A>)> {
-        let (from, command) = (!self.has_failed()).then(|| self.state.due())??;
+        let (from, command) =
+            (!self.has_failed()).then(|| guarded(|| self.state.due()).ok()?)??;
         (A::version_needed_by(&command) <= self.vitals.version)
             .then_some((from, Command::Own(command)))
     }
@@ -335,8 +345,10 @@ impl<A: Application> Mergeable for Hosted<A> {
     }
 
     fn document_changed(&mut self) {
-        if self.merged.0 != self.document.digest() {
-            self.merge_values(u32::MAX);
+        if self.merged.0 != self.document.digest() && !self.has_failed() {
+            // Only the copy of a node without a quorum fails.
+            self.vitals.panic =
+                guarded(|| self.merge_values(u32::MAX)).err().map(|it| Panicked(Index::ZERO, it));
         }
     }
 

@@ -69,6 +69,8 @@ pub struct Verifier {
     spared: AtomicU64,
     /// How many messages were refused for each reason in [`REFUSED`].
     refused: [AtomicU64; REFUSED.len()],
+    /// Whether a request could not be decoded since the member has last looked.
+    pub(crate) has_unread: AtomicBool,
 }
 
 /// The rules number at which the programs of all members know [shared](super::shared) signatures. Before, a client could stop the group with a request
@@ -97,6 +99,7 @@ impl Verifier {
             made: AtomicU64::new(0),
             spared: AtomicU64::new(0),
             refused: Default::default(),
+            has_unread: AtomicBool::new(false),
         }
     }
 

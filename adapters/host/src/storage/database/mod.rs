@@ -223,13 +223,17 @@ impl<D: Database> Worker<D> {
                 answer(entry.index, self.sessions.outcome(client, sequence));
             }
         }
-        self.vitals.trail.last.state = hash_of::<D>(&mut transaction, self.vitals.version)?;
+        self.vitals.trail.last.state =
+            guarded(|| hash_of::<D>(&mut transaction, self.vitals.version))
+                .map_err(|it| Panicked(self.at.entry.index, it))??;
         self.commit(transaction, changed, is_durable)
     }
 
     /// As [`Database::due`], if the group has the version of that command.
     pub(crate) fn due(&mut self) -> Result<Option<(Stamp, D::Command)>, Error> {
-        Ok(self.database.due()?.filter(|it| D::version_needed_by(&it.1) <= self.vitals.version))
+        let due =
+            guarded(|| self.database.due()).map_err(|it| Panicked(self.at.entry.index, it))?;
+        Ok(due?.filter(|it| D::version_needed_by(&it.1) <= self.vitals.version))
     }
 
     fn stored_version(&self) -> Option<Vec<u8>> {

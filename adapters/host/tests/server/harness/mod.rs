@@ -18,6 +18,7 @@ use quorate_host::server::{ConnectionId, Input, Listener, Output, Server};
 use quorate_host::sorted::SortedMap;
 use quorate_host::stream::Stream;
 use quorate_sim::__private::EventLoop;
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -26,6 +27,11 @@ use std::rc::Rc;
 
 pub(crate) const GROUP: GroupId = GroupId::new(1);
 const REMOTE: ([u8; 4], u16) = ([127, 0, 0, 1], 50_000);
+
+thread_local! {
+    /// The node that has had the last turn. So one type can act as another program on each node.
+    pub(crate) static CURRENT: Cell<u8> = const { Cell::new(0) };
+}
 
 pub(crate) struct Node {
     pub(crate) event_loop: EventLoop<End>,
@@ -323,6 +329,7 @@ impl World {
 
     /// Moves the bytes of a node, and steps it once if it has a reason. Returns whether anything has happened.
     pub(crate) fn turn(&mut self, id: u8) -> bool {
+        CURRENT.set(id);
         if let Some((_, part)) = self.loses.filter(|it| it.0 == id) {
             self[id].streams.values().for_each(|it| it.1.lose(part));
         }

@@ -192,7 +192,7 @@ struct Killed<'a>(Line<'a>);
 
 impl Transport<Both> for Killed<'_> {
     fn now(&self) -> Now {
-        self.0.now()
+        self.0.0.now()
     }
 
     fn exchange(&mut self, client: &mut Client<Both>, until: Instant) {

@@ -109,7 +109,7 @@ pub(super) struct Interrupted<'a>(pub(super) Line<'a>);
 
 impl Transport<Both> for Interrupted<'_> {
     fn now(&self) -> Now {
-        self.0.now()
+        self.0.0.now()
     }
 
     fn exchange(&mut self, client: &mut Client<Both>, until: Instant) {

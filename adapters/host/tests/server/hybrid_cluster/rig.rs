@@ -143,12 +143,12 @@ impl Wires {
 /// A client's connections, through which time passes for the whole world.
 pub(crate) struct Line<'a>(pub(crate) &'a mut World, pub(crate) &'a mut Wires);
 
-impl Transport<Both> for Line<'_> {
+impl<S: Service<Command: Codec>> Transport<S> for Line<'_> {
     fn now(&self) -> Now {
         self.0.now()
     }
 
-    fn exchange(&mut self, client: &mut Client<Both>, until: Instant) {
+    fn exchange(&mut self, client: &mut Client<S>, until: Instant) {
         while !self.1.pump(self.0, client) && self.0.now().mono < until {
             self.0.pass(1);
         }

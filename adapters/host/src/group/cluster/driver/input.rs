@@ -117,9 +117,12 @@ impl<S: Service> Driver<S> {
             return false;
         }
         let drops = self.node.group(group).is_none_or(|replica| {
-            all.entry(group)
-                .or_default()
-                .drops(self.now.mono, &it.message, replica.raft(), |it| line = Some(it))
+            all.entry(group).or_default().drops(
+                self.now.mono,
+                (it.from.number(), &it.message),
+                replica.raft(),
+                |it| line = Some(it),
+            )
         });
         self.log_about(group, line, io);
         drops

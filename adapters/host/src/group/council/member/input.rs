@@ -132,6 +132,7 @@ impl<S: Service> Member<S> {
         let is_stale =
             matches!(postcard::from_bytes(&signed.command), Ok(Asked::<(), ()>::StaleRead(())));
         if !is_stale && !signed.command.is_empty() {
+            self.note_version(&request.work);
             let is_early = self
                 .council()
                 .state()

@@ -85,6 +85,7 @@ pub struct Member<S: Service> {
     agreement: Agreement,
     pub(crate) comparison: Comparison,
     mismatches: Vec<Line>,
+    dropped: application::Dropped,
     health: health::Health,
     /// How long writes take.
     syncs: Arc<Durations>,
@@ -117,6 +118,7 @@ impl<S: Service> Member<S> {
             agreement: Agreement::new(me, Policy::default()).of_version(S::program_version()),
             comparison: Comparison::default(),
             mismatches: Vec::new(),
+            dropped: application::Dropped::default(),
             health: health::Health::default(),
             syncs,
         }

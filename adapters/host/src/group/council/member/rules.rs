@@ -44,7 +44,8 @@ impl<S: Service> Member<S> {
     /// The version that the council has, or the next one if it is about to rise.
     pub(crate) fn expected_version(&self) -> u32 {
         let version = self.core.council().state().group_version();
-        version.saturating_add(self.agreement.expects_more_than(version).into())
+        let will_rise = self.agreement.expects_more_than(version) && !self.agreement.is_overdue();
+        version.saturating_add(will_rise.into())
     }
 
     fn edition(&self) -> Option<Edition> {

@@ -403,7 +403,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             Event::Member(from, message) => {
                 let (raft, me) = (self.core.replica().raft(), self.book.me().node);
                 if S::IS_APPLICATION
-                    && self.unread.drops(now.mono, &message, raft, |it| io.log(&it.by(me)))
+                    && self.unread.drops(now.mono, (from.number().into(), &message), raft, |it| {
+                        io.log(&it.by(me))
+                    })
                 {
                     return;
                 }
