@@ -29,10 +29,12 @@ use super::{Error, File, Source, Tolerance, read_address, unused, wrong};
 use crate::config;
 use crate::signing::words::Names;
 use crate::signing::{Keys, PublicKey};
+use crate::wire::address_book::is_name;
 use quorate::group::{OPERATOR, client_of};
 use quorate::id::{ClientId, GroupId, Slot};
 use quorate::lease::Name;
 use quorate::time::Span;
+use std::net::SocketAddr;
 use std::path::Path;
 
 /// The window of the council. A quarter of it, one position, is the interval of its checkpoints, as a group requires
@@ -130,6 +132,17 @@ fn read_key(key: &toml::Spanned<String>) -> Result<String, config::Wrong> {
     Ok(key.get_ref().clone())
 }
 
+/// Where the council listens if both ports have one host name, and the first listens on all addresses. On its own machine a name
+/// often stands for loopback.
+fn beside_first_port(config: &config::Config, council: &str) -> Option<String> {
+    let (host, port) = council.rsplit_once(':').filter(|_| is_name(council))?;
+    let first = config.members.iter().find(|it| it.id == config.node.id)?;
+    let mut listen: SocketAddr = config.node.listen.parse().ok()?;
+    listen.set_port(port.parse().ok()?);
+    (listen.ip().is_unspecified() && first.address.rsplit_once(':')?.0 == host)
+        .then(|| listen.to_string())
+}
+
 pub(super) fn read(
     mut node: config::Config,
     file: &File,
@@ -190,8 +203,11 @@ pub(super) fn read(
     }
     let timeout = Span::millis(timeout);
     let me = slot_of(node.node.id);
-    let listen =
-        members.iter().find(|it| it.slot == me).map_or_else(String::new, |it| it.address.clone());
+    let own = members.iter().find(|it| it.slot == me).map_or("", |it| &it.address);
+    let listen = match &file.node.get_ref().council_listen {
+        Some(given) => read_address(given)?,
+        None => beside_first_port(&node, own).unwrap_or_else(|| own.to_owned()),
+    };
     let unused = unused::among_liars(file, &node.node.data);
     let data = node.node.data.join("council");
     node.node.data.push(NODE);

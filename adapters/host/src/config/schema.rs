@@ -47,6 +47,7 @@ pub(super) struct NodeTable {
     #[serde(deserialize_with = "values::placed")]
     pub(super) id: Spanned<u64>,
     pub(super) listen: Spanned<String>,
+    pub(super) council_listen: Option<Spanned<String>>,
     pub(super) advertise: Option<Spanned<String>>,
     pub(super) zone: Option<Spanned<String>>,
     pub(super) data: Spanned<PathBuf>,

@@ -88,6 +88,7 @@ fn read_node(
         return Err(wrong(id, what));
     }
     let data = values::data_folder(data.get_ref(), folder).map_err(|what| wrong(data, what))?;
+    table.get_ref().council_listen.as_ref().map(read_address).transpose()?;
     let advertise = advertise.as_ref().map(read_address).transpose()?;
     Ok(NodeConfig { id: number, listen: read_address(listen)?, advertise, data })
 }

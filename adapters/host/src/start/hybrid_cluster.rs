@@ -136,7 +136,7 @@ pub(crate) fn open<P: Platform>(
             node: NodeId::new(node.id),
             incarnation: Incarnation::new(folder.incarnation()),
         },
-        address: store::address_of(node).map_err(StartError::Node)?,
+        address: store::address_at_start(node, contents.boot > 1).map_err(StartError::Node)?,
         // An epoch ends whenever half of the log is used, so it is longer than that of a group with Raft alone.
         limits: platform.limits(Limits {
             entries: 16 * LIMITS.entries,

@@ -2,9 +2,9 @@
 
 use crate::client::session::KnownGroup;
 use crate::config::council::ConfigError;
-use crate::config::{self, GroupSetup, ServerConfig};
+use crate::config::{self, GroupSetup, NodeConfig, ServerConfig};
 use crate::tls::Identity;
-use crate::wire::address_book::{Book, written};
+use crate::wire::address_book::{Book, is_name, written};
 use quorate::id::GroupId;
 
 /// What clients in the node's process need to reach its group.
@@ -67,8 +67,16 @@ impl Contact {
         })
     }
 
-    pub(crate) fn of(book: &Book, group: GroupId, identity: Option<Identity>) -> Self {
+    pub(crate) fn of(
+        book: &Book,
+        node: &NodeConfig,
+        group: GroupId,
+        identity: Option<Identity>,
+    ) -> Self {
         let others = book.others().map(|(_, entry)| entry.address.clone());
-        Self::new(std::iter::once(written(book.address())).chain(others).collect(), group, identity)
+        // At the start, the name may still stand for the node's former address.
+        let name = node.advertise.clone().filter(|it| is_name(it));
+        let own = name.unwrap_or_else(|| written(book.address()));
+        Self::new(std::iter::once(own).chain(others).collect(), group, identity)
     }
 }

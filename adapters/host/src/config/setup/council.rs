@@ -76,7 +76,8 @@ impl NodeSetup {
         let (slot, address, _) = own.ok_or_else(|| {
             Wrong::at_start("no member has this slot; add the node with `council_member`")
         })?;
-        let listen = self.listen.clone().unwrap_or_else(|| address.clone());
+        let listen =
+            self.council_listen.as_ref().or(self.listen.as_ref()).unwrap_or(address).clone();
         let member = |(slot, address, key): &(u8, String, PublicKey)| {
             given(MemberTable {
                 slot: *slot,

@@ -63,6 +63,7 @@ pub struct NodeSetup {
     id: u64,
     data: PathBuf,
     listen: Option<String>,
+    council_listen: Option<String>,
     advertise: Option<String>,
     zone: Option<String>,
     settings: Settings,
@@ -207,7 +208,16 @@ impl GroupSetup {
     /// The node with this number, whose data are in this folder.
     pub fn node(&self, id: u64, data: impl Into<PathBuf>) -> NodeSetup {
         let (group, data, settings) = (self.clone(), data.into(), Settings::default());
-        NodeSetup { group, id, data, listen: None, advertise: None, zone: None, settings }
+        NodeSetup {
+            group,
+            id,
+            data,
+            listen: None,
+            council_listen: None,
+            advertise: None,
+            zone: None,
+            settings,
+        }
     }
 
     /// The addresses of the members, the number of the group, and the configuration of its first member.
@@ -233,6 +243,12 @@ impl NodeSetup {
     /// The address to listen on, as `HOST:PORT`. The default is the node's address as a member.
     pub fn listen(mut self, address: impl Into<String>) -> Self {
         self.listen = Some(address.into());
+        self
+    }
+
+    /// Where a [signing member](GroupSetup::signing_member) listens for its council, if the others reach that port at another address.
+    pub fn council_listen(mut self, address: impl Into<String>) -> Self {
+        self.council_listen = Some(address.into());
         self
     }
 
@@ -344,6 +360,7 @@ impl NodeSetup {
             listen: listen.ok_or_else(|| {
                 Wrong::at_start("the node is no member; add it, or give its address to `listen`")
             })?,
+            council_listen: self.council_listen.clone().map(given),
             advertise: self.advertise.clone().map(given),
             zone: self.zone.clone().map(given),
             data: given(self.data.clone()),

@@ -425,8 +425,10 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
         merge(platform, (data, settings.degraded), inner.group().replica(), &mut disks)
     });
     let core = Degradable { alone: alone.transpose().map_err(failed)?, inner };
-    let contact =
-        Contact { hybrid: Some(config.clone()), ..Contact::of(&book, group, identity.cloned()) };
+    let contact = Contact {
+        hybrid: Some(config.clone()),
+        ..Contact::of(&book, &config.node.node, group, identity.cloned())
+    };
 
     let members = Names(config.ids());
     let mut recovered = Recovered {

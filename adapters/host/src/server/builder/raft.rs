@@ -83,7 +83,7 @@ pub(super) fn open_with<S: Service, P: Platform, M: Working<S>>(
     let core = Degradable { inner, alone: alone.transpose().map_err(StartError::Open)? };
     let contact = Contact {
         known: KnownGroup::of_own_node(),
-        ..Contact::of(&book, group, identity.cloned())
+        ..Contact::of(&book, &config.node, group, identity.cloned())
     };
     let driver = Driver::new(config, core, book).recorded_by(choices.recorder).with_syncs(syncs);
     let promised = start::raft::promised(platform, data).map_err(StartError::Open)?;

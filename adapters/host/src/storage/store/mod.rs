@@ -36,6 +36,7 @@ use quorate::id::EntryId;
 use quorate::limits::Limits;
 use quorate::raft::{Receipt, Snapshot};
 use serde::de::DeserializeOwned;
+pub(crate) use setup::address_at_start;
 use setup::{book_of, membership_of};
 use std::fmt;
 use std::sync::Arc;
@@ -141,12 +142,13 @@ pub fn bytes_of_page(page: &Page) -> Vec<u8> {
     postcard::to_stdvec(page).unwrap_or_default()
 }
 
-/// The same, followed by the last applied entry if there is one. Older programs ignore what follows the page.
-pub(crate) fn bytes_of_hints(page: &Page, applied: EntryId) -> Vec<u8> {
-    if applied == EntryId::ZERO {
-        return bytes_of_page(page);
+/// The same, followed by the last applied entry and the host names, if there are any. Older programs ignore what they do not know.
+pub(crate) fn bytes_of_hints(book: &Book, applied: EntryId) -> Vec<u8> {
+    let names = book.names.bytes().unwrap_or_default();
+    if applied == EntryId::ZERO && names.is_empty() {
+        return bytes_of_page(book.page());
     }
-    postcard::to_stdvec(&(page, applied)).unwrap_or_default()
+    [postcard::to_stdvec(&(book.page(), applied)).unwrap_or_default(), names].concat()
 }
 
 /// The former name of [`random`].
@@ -180,7 +182,7 @@ impl<D: Disk> Store<D> {
     ) -> Result<(Self, Contents<W>), OpenError> {
         let Disks { mut folder, log, snapshots, options, .. } = disks;
         let mut membership = membership_of(config, &mut folder, None)?;
-        let address = address_of(&config.node)?;
+        let address = address_at_start(&config.node, folder.members().is_some())?;
         let (log, writes) = open_log(&mut folder, log, options)?;
         let is_new = membership.since == 0 && writes.is_empty();
         if is_new && !config.members.is_empty() {

@@ -4,14 +4,14 @@ use super::error::{OpenError, UNRESOLVED};
 use crate::config::{Config, LAN_MS, Member, NodeConfig};
 use crate::disk::Disk;
 use crate::disk::folder::{Folder, Membership};
-use crate::wire::address_book::{self, Book, Entry, Page};
+use crate::wire::address_book::{self, Book, Entry, HostNames, Page};
 use quorate::id::{EntryId, Incarnation, Index, Members, NodeId, Slot};
 use quorate::limits::Limits;
 use quorate::membership::Address;
 use quorate::membership::roster::{self, MemberId};
 use quorate::time::Span;
 use quorate::{hlc, raft, replica};
-use std::net::ToSocketAddrs;
+use std::net::{Ipv4Addr, ToSocketAddrs};
 
 /// The node's membership in its group. That of a founder is written into its data folder at the first start:
 /// its slot is its place among the members of the configuration file, in the order of their ids. A charter may have given it
@@ -37,7 +37,7 @@ pub(super) fn membership_of<D: Disk>(
     folder.membership().ok_or(OpenError::NotJoined)
 }
 
-/// The address at which others reach a node, as a socket address. A host name is resolved once, here.
+/// The address at which others reach a node, as a socket address. Members try it after the node's host name.
 ///
 /// # Errors
 /// [`OpenError::Address`].
@@ -54,6 +54,18 @@ pub fn address_of(node: &NodeConfig) -> Result<Address, OpenError> {
         return Err(OpenError::Address(what));
     }
     Ok(address_book::address_of(socket))
+}
+
+/// The same for a node that starts. A name server may list a container only once it is ready, so a node that `has_run` does without
+/// its own name. Its introductions replace the loopback address by that of their connection.
+pub(crate) fn address_at_start(node: &NodeConfig, has_run: bool) -> Result<Address, OpenError> {
+    let port = node.advertise.as_ref().and_then(|it| it.rsplit_once(':')?.1.parse::<u16>().ok());
+    match (address_of(node), port) {
+        (Err(OpenError::Address(why)), Some(port)) if has_run && why.starts_with(UNRESOLVED) => {
+            Ok(address_book::address_of((Ipv4Addr::LOCALHOST, port).into()))
+        }
+        (found, _) => found,
+    }
 }
 
 /// The address book at the start of a node.
@@ -87,7 +99,11 @@ pub(super) fn book_of<D: Disk>(
     let (page, rest) = kept.unwrap_or_else(|| (founded(), &[]));
     let me = (me, Slot::new(membership.slot), Index::new(membership.since));
     let mut book = Book::new(me, address, given, page);
-    book.applied = postcard::from_bytes(rest).unwrap_or(EntryId::ZERO);
+    let (applied, names) = postcard::take_from_bytes(rest).unwrap_or((EntryId::ZERO, &[]));
+    let listed = founders.iter().find(|it| it.id == config.node.id).map(|it| &it.address);
+    let own = config.node.advertise.as_ref().or(listed).unwrap_or(&config.node.listen);
+    (book.applied, book.names) = (applied, HostNames::new(book.me(), own));
+    book.learn_names(names);
     book
 }
 

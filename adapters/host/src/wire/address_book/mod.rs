@@ -1,7 +1,11 @@
 //! The address book of a node: which node has which slot, in which incarnation, and at which address.
 //!
 //! The core's book decides who is a member. This one adds the addresses. An address in the node's own configuration file takes
-//! precedence over the one in the roster, because the node may have a route of its own.
+//! precedence over the one in the roster, because the node may have a route of its own. Next comes the member's host name.
+
+mod names;
+
+pub(crate) use names::{HostNames, is_name};
 
 use super::introduction::welcome_of;
 use super::protocol::{Hello, Welcome};
@@ -66,6 +70,7 @@ pub struct Book {
     address: Address,
     /// Addresses from the configuration file. They take precedence.
     given: BTreeMap<NodeId, String>,
+    pub(crate) names: HostNames,
     /// The page of `members`, in its public form.
     page: Page,
     /// The addresses in the roster.
@@ -84,7 +89,15 @@ impl Book {
     ) -> Self {
         let (members, in_roster) =
             (gate::Book::new((me, slot, since), page.for_gate()), BTreeMap::new());
-        Self { members, address, given, page, in_roster, applied: EntryId::ZERO }
+        Self {
+            members,
+            address,
+            given,
+            names: HostNames::default(),
+            page,
+            in_roster,
+            applied: EntryId::ZERO,
+        }
     }
 
     /// This node.
@@ -141,7 +154,8 @@ impl Book {
         let is_new = self.members.follow(replica, log_has_changed, written, |roster, page| {
             self.in_roster = roster.members().map(|(_, it)| (it.life.node, it.address)).collect();
             for (_, entry) in page.members.iter_mut() {
-                if let Some(given) = self.given.get(&entry.node) {
+                let name = self.names.of(entry.node, entry.incarnation);
+                if let Some(given) = self.given.get(&entry.node).or(name) {
                     entry.address.clone_from(given);
                 }
             }
@@ -151,6 +165,11 @@ impl Book {
             self.page = Page::of(&self.members.page);
         }
         is_new
+    }
+
+    /// Takes the names that a member has sent, or that were stored. If that changes any, the book must [follow](Self::follow) its log.
+    pub(crate) fn learn_names(&mut self, bytes: &[u8]) -> bool {
+        self.names.merge(bytes, |id| self.members.knows(id))
     }
 
     /// The address of a node in the roster.
@@ -168,7 +187,13 @@ impl Book {
     /// The content for other nodes: the roster, and the founders that have not connected yet. Addresses from
     /// this node's configuration file are left out, because they may work only here.
     pub fn page_for_others(&self, roster: &Roster, applied: Index, belong: Members) -> Page {
-        Page::of(&self.members.page_for_others(roster, applied, belong, written))
+        let mut page = Page::of(&self.members.page_for_others(roster, applied, belong, written));
+        for entry in page.members.values_mut() {
+            if let Some(name) = self.names.of(entry.node, entry.incarnation) {
+                entry.address.clone_from(name);
+            }
+        }
+        page
     }
 
     /// The hello that this node sends when it connects to a member.

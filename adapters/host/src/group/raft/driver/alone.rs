@@ -109,7 +109,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
 
     /// Saves the addresses of the members and the last applied entry.
     pub(super) fn save_hints(&self, io: &mut impl Io) {
-        io.disk(Task::Members(store::bytes_of_hints(self.book.page(), self.alone.saved.0)));
+        io.disk(Task::Members(store::bytes_of_hints(&self.book, self.alone.saved.0)));
     }
 
     /// Whether the group has no entry yet, and its founders are still arriving.

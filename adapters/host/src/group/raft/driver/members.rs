@@ -13,7 +13,13 @@ use quorate::id::{Incarnation, NodeId, Slot};
 use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
 use quorate::replica::Input;
-use quorate::time::{Instant, Now};
+use quorate::time::{Instant, Now, Span};
+
+/// Begins the bytes with the host names of the members.
+pub(super) const NAMES: &[u8] = b"the host names:";
+/// They may be lost, so they are sent again, after pauses that double from the first of these to the second.
+pub(super) const SOON: Span = Span::millis(500);
+const SELDOM: Span = Span::secs(10);
 
 impl<S: Service, M: Core<S>> Driver<S, M> {
     /// If this node leads, records in the roster the identity and address that members gave when they
@@ -149,6 +155,24 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             self.observer.members(&self.book);
             self.save_hints(io);
             io.members(&self.book);
+            self.send_names(true, io);
+        }
+    }
+
+    /// Tells the other members the host names that this one knows.
+    pub(super) fn send_names(&mut self, is_news: bool, io: &mut impl Io) {
+        let pause = if is_news { SOON } else { self.names_at.1.times(2).min(SELDOM) };
+        self.names_at = (self.turn.after(pause), pause);
+        let Some(names) = self.book.names.bytes() else { return };
+        let bytes = [NAMES, &names].concat();
+        self.book.others().for_each(|(to, _)| self.send_beside(to, &bytes, io));
+    }
+
+    pub(super) fn hear_names(&mut self, bytes: &[u8], io: &mut impl Io) {
+        if self.book.learn_names(bytes) {
+            self.update_book(true, io);
+            self.save_hints(io);
+            self.send_names(true, io);
         }
     }
 }

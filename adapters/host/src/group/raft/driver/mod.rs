@@ -82,6 +82,8 @@ pub struct Driver<S: Service, M = Replica<S>> {
     core: M,
     group: GroupId,
     book: Book,
+    /// When the host names in the book are sent again, and the pause before that.
+    names_at: (Instant, quorate::time::Span),
     /// The identities and addresses that members gave when they connected, until the roster contains them.
     introduced: SortedMap<Slot, (MemberId, Address)>,
     /// The log index of the newest entry that records one of these in the roster.
@@ -146,6 +148,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             written: core.replica().raft().log().last().index,
             core,
             alone: QuorumWatch::new(book.applied),
+            names_at: (Instant::ORIGIN, members::SOON),
             health: Health::new(config.node.data.clone()),
             read_lease: ReadLease::OFF,
             forwarded: Forwarded::default(),
@@ -317,6 +320,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         self.follow_quorum(now.mono, io);
         if now.mono >= self.health.look_at {
             self.follow_health(now.mono, io);
+            if now.mono >= self.names_at.0 {
+                self.send_names(false, io);
+            }
         }
         if self.agreement.as_ref().is_some_and(|it| !it.is_settled(self.edition())) {
             self.follow_rules(now, io);
@@ -344,6 +350,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             self.hear_of_promise(from, bytes, io);
         } else if let Some(bytes) = chunk.strip_prefix(forward::MARK) {
             self.hear_of_join(now, from, bytes, io);
+        } else if let Some(bytes) = chunk.strip_prefix(members::NAMES) {
+            self.hear_names(bytes, io);
         } else {
             self.core.hear(now, from, chunk);
         }
@@ -441,6 +449,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                     self.send_beside(slot, &question, io);
                 }
                 self.ask_for_promise(now.mono, slot, io);
+                self.send_names(true, io);
                 return self.introduce(now, io);
             }
             Event::Request(..) => return, // `take` passes these to `request`.
