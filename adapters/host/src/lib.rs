@@ -136,6 +136,7 @@ pub mod __private {
     pub use crate::server::builder::joining_through;
     pub use crate::service::application::former::{read_former, write_former};
     pub use crate::service::application::shape::check_upgrade;
+    pub use crate::service::canonical::Canonical;
     pub use crate::storage::unmerged::on_platform::merge_commands;
     pub use crate::wire::census::{Census, Condition, GroupHealth, Presence};
 

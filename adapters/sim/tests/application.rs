@@ -180,14 +180,14 @@ fn named<A: Application>(
 }
 
 #[test]
-fn the_order_of_a_hash_map_in_the_state_is_named() {
-    let failure = named(&simulation::<Flawed<HASH_FIELD>>(), Mistake::HashOrder, (3, "Sell"));
-    assert!(failure.to_string().contains("`BTreeMap`"), "{failure}");
+fn a_hash_map_on_whose_order_nothing_depends_is_no_mistake() {
+    simulation::<Flawed<HASH_FIELD>>().run(0..4).unwrap();
 }
 
 #[test]
 fn the_order_of_a_hash_map_inside_apply_is_named() {
-    named(&simulation::<Flawed<HASH_INSIDE>>(), Mistake::HashOrder, (4, "Sell"));
+    let failure = named(&simulation::<Flawed<HASH_INSIDE>>(), Mistake::HashOrder, (4, "Sell"));
+    assert!(failure.to_string().contains("`BTreeMap`"), "{failure}");
 }
 
 #[test]

@@ -5,7 +5,8 @@
 use serde::ser::{self, Serialize, Serializer};
 
 /// A value that is encoded in this way.
-pub(crate) struct Canonical<T>(pub(crate) T);
+#[derive(Debug)]
+pub struct Canonical<T>(pub T);
 
 impl<T: Serialize> Serialize for Canonical<T> {
     #[inline]

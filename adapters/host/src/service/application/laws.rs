@@ -4,6 +4,7 @@
 //! count as equal if serde encodes them alike.
 
 use super::{Application, Class, mergeable_part};
+use crate::service::canonical::Canonical;
 use quorate::Position;
 use quorate::crdt::Actor;
 use quorate::hlc::Stamp;
@@ -47,7 +48,7 @@ impl fmt::Display for Broken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self.law {
             Law::Encoding => {
-                "the state changes when it is encoded and decoded; use `BTreeMap` and `BTreeSet` in the place of `HashMap` and `HashSet`"
+                "the state changes when it is encoded and decoded; use `BTreeMap` and `BTreeSet` in the place of collections without an order"
             }
             Law::Idempotent => "`merge` is not idempotent: a second merge of the same state changes something",
             Law::Commutative => "`merge` is not commutative: the result depends on which state takes over the other",
@@ -107,7 +108,11 @@ fn merged<A: Application>(mut state: A, other: &A) -> A {
 }
 
 fn same<A: Application>(one: &A, other: &A, law: Law) -> Result<(), Law> {
-    if postcard::to_stdvec(one) == postcard::to_stdvec(other) { Ok(()) } else { Err(law) }
+    if postcard::to_stdvec(&Canonical(one)) == postcard::to_stdvec(&Canonical(other)) {
+        Ok(())
+    } else {
+        Err(law)
+    }
 }
 
 impl<A: Application> Run<A> {

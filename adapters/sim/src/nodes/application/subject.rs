@@ -4,6 +4,7 @@
 
 use super::upgrade::Upgrade;
 use quorate::Position;
+use quorate_host::__private::Canonical;
 use quorate_host::service::application::laws::{self, Broken};
 use quorate_host::service::application::{Application, Class};
 use serde::Serialize;
@@ -38,8 +39,8 @@ pub(super) fn decoded<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
 /// The bytes of a value that can be decoded again.
 fn encoded<T: Serialize + DeserializeOwned>(value: &T) -> Encoded {
     let name = std::any::type_name::<T>();
-    let bytes =
-        postcard::to_stdvec(value).map_err(|it| format!("`{name}` is not encoded: {it}"))?;
+    let bytes = postcard::to_stdvec(&Canonical(value))
+        .map_err(|it| format!("`{name}` is not encoded: {it}"))?;
     decoded::<T>(&bytes).map(|_| bytes).ok_or_else(|| format!("`{name}` is not decoded again"))
 }
 
@@ -64,7 +65,8 @@ impl<A: Application> State for Own<A> {
     }
 
     fn encode(&self) -> Encoded {
-        postcard::to_stdvec(&self.0).map_err(|it| format!("the state is not encoded: {it}"))
+        postcard::to_stdvec(&Canonical(&self.0))
+            .map_err(|it| format!("the state is not encoded: {it}"))
     }
 
     fn apply(&mut self, former: Option<u32>, at: Position, command: &[u8]) -> Encoded {
