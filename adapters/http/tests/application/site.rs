@@ -255,7 +255,7 @@ impl Site {
                 for _ in 0..commands / 20 {
                     shop.propose(Deliver(0)).await?;
                 }
-                Ok::<_, Failure>(())
+                Ok(())
             }));
         }
         tasks.into_iter().try_for_each(|it| wait(it).unwrap())?;

@@ -53,11 +53,13 @@ impl From<backup::Error> for Error {
     }
 }
 
-impl From<Error> for Failure {
-    fn from(error: Error) -> Self {
-        match error {
-            Error::Usage(why) | Error::Refused(why) => Self::Refused(why),
-            Error::Request(failure) => failure,
+impl Error {
+    /// This is no `From`, because programs rely on `?` to infer a [`Failure`].
+    #[must_use]
+    pub fn into_failure(self) -> Failure {
+        match self {
+            Self::Usage(why) | Self::Refused(why) => Failure::Refused(why),
+            Self::Request(failure) => failure,
         }
     }
 }

@@ -4,7 +4,7 @@ use super::Group;
 use crate::client::Client;
 use crate::client::ask::Asker;
 use quorate::id::GroupId;
-use quorate_host::__private::recovery::{Check, Network, backup, begin};
+use quorate_host::__private::recovery::{Check, Error, Network, backup, begin};
 use quorate_host::client::group::SignedRequest;
 use quorate_host::client::session::Failure;
 use quorate_host::group::cluster::directory::{Answer, DIRECTORY, Directory, Query};
@@ -33,12 +33,13 @@ impl<A: Application> Group<A> {
             None => contact.known.addresses_after(&contact.nodes),
         };
         let certify = |group| SignedRequest::certify(|it| self.sign_for(group, it));
-        Ok(backup::<A>(
+        backup::<A>(
             (&self.router, &nodes),
             &Asker::new(contact.identity.clone()),
             &certify,
             to.as_ref(),
-        )?)
+        )
+        .map_err(Error::into_failure)
     }
 }
 
@@ -50,7 +51,7 @@ impl<A: Application> Group<A> {
 /// # Errors
 /// [`Failure::Refused`], also if the folder has data, or if another member runs. So a call that stays in a program erases nothing.
 pub fn restore(node: Recovery, backup: impl AsRef<Path>) -> Result<Recovered, Failure> {
-    Ok(begin(node, Some(backup.as_ref()), Asker::new)?)
+    begin(node, Some(backup.as_ref()), Asker::new).map_err(Error::into_failure)
 }
 
 /// Lets a node that does not run begin a new group with what it has, after most members are lost for good. Its former data moves to a
@@ -61,7 +62,7 @@ pub fn restore(node: Recovery, backup: impl AsRef<Path>) -> Result<Recovered, Fa
 /// # Errors
 /// [`Failure::Refused`], also if another member runs, if the subfolder of an earlier recovery is still there, or if members may lie.
 pub fn recover(node: Recovery) -> Result<Recovered, Failure> {
-    Ok(begin(node, None, Asker::new)?)
+    begin(node, None, Asker::new).map_err(Error::into_failure)
 }
 
 /// The groups of a cluster, as ranges.
