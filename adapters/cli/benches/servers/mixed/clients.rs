@@ -1,7 +1,7 @@
 //! The commands of the loads, sent by the clients that users have.
 
 use super::load::Call;
-use super::nodes::Nodes;
+use super::nodes::{Kind, Nodes};
 use crate::Failed;
 use crate::ours::{GROUP, State};
 use quorate::data;
@@ -13,6 +13,7 @@ use quorate_host::client::hybrid_cluster;
 use quorate_host::group::council::{Answered, Asked};
 use quorate_host::group::hybrid::{Decided, Rules};
 use quorate_host::service::either::Extended;
+use quorate_host::service::lease::Query;
 use quorate_std::council::client::Client as Blocking;
 use quorate_tokio::council::Client;
 use quorate_tokio::{CriticalHandle, Handle, ServerConfig};
@@ -43,7 +44,48 @@ pub(super) fn normal(nodes: &Nodes, group: GroupId, handles: usize) -> Result<Ca
     }))
 }
 
-/// The same over HTTP at the first node, with a connection for each of so many clients.
+/// Each way in which these nodes read a lease.
+pub(super) fn reads(nodes: &Nodes) -> Result<Vec<Call>, Failed> {
+    let (query, identity, mut all) =
+        (Query::One { scope: Name::new("baton")? }, nodes.identity()?, Vec::new());
+    match nodes.config()? {
+        ServerConfig::Council(config, _) => {
+            let client = Client::<Table>::secured(
+                &config,
+                identity.as_ref(),
+                nodes.client_keys(1)?,
+                WITHIN,
+            )?;
+            return Ok(vec![Call::with("read", (client, query), |(it, query)| async move {
+                it.query(query).await.is_ok()
+            })]);
+        }
+        ServerConfig::Hybrid(config, _) => {
+            let handle = CriticalHandle::<Custody>::secured(
+                &config,
+                identity.as_ref(),
+                nodes.client_keys(1)?,
+                WITHIN,
+            )?;
+            all.push(Call::with(
+                "signed read",
+                (handle, query.clone()),
+                |(it, query)| async move { it.read_certified(query).await.is_ok() },
+            ));
+        }
+        _ => {}
+    }
+    let both = (Handle::<Table>::secured(&nodes.addresses, GROUP, WITHIN, identity)?, query);
+    if nodes.plan.kind == Kind::Raft {
+        all.push(Call::with("read by lease", both.clone(), |(it, query)| async move {
+            it.read_by_lease(query).await.is_ok()
+        }));
+    }
+    all.push(Call::with("read", both, |(it, query)| async move { it.read(query).await.is_ok() }));
+    Ok(all)
+}
+
+/// Adds one to a counter over HTTP at the first node, with a connection for each of so many clients.
 pub(super) async fn http(nodes: &Nodes, clients: usize) -> Result<Call, Failed> {
     let mut all = Vec::new();
     for _ in 0..clients {

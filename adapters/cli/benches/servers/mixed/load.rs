@@ -51,6 +51,18 @@ impl Call {
         }
     }
 
+    /// Each command gets a clone of a value.
+    pub(super) fn with<
+        T: Clone + Send + Sync + 'static,
+        F: Future<Output = bool> + Send + 'static,
+    >(
+        name: &'static str,
+        value: T,
+        send: fn(T) -> F,
+    ) -> Self {
+        Self::new(name, move |_| send(value.clone()))
+    }
+
     /// Offers commands for this time, and waits until all have ended. The rate counts that wait too.
     pub(super) async fn run(&self, offer: Offer, length: Duration) -> Outcomes {
         self.runtime.spawn(self.clone().offer(offer, length)).await.expect("no client panics")

@@ -1,6 +1,7 @@
 //! Normal and critical commands at the same time, overload, and HTTP, on five nodes of each kind.
 
 mod clients;
+mod distant;
 mod load;
 mod nodes;
 mod row;
@@ -27,11 +28,11 @@ const HANDLE: usize = 256;
 const OVERLOAD: usize = 5;
 
 const fn secured(kind: Kind, timeout: u32, signers: usize) -> Plan {
-    Plan { kind, timeout, signers, has_tls: true }
+    Plan { kind, timeout, signers, has_tls: true, is_distant: false }
 }
 
 const fn plain(kind: Kind, timeout: u32, signers: usize) -> Plan {
-    Plan { kind, timeout, signers, has_tls: false }
+    Plan { has_tls: false, ..secured(kind, timeout, signers) }
 }
 
 const PLANS: [(&str, Plan); 12] = [
@@ -56,6 +57,9 @@ pub(crate) async fn run(
     seconds: u32,
     only: &str,
 ) -> Result<(), Failed> {
+    if let ("distant", [program]) = (only, programs) {
+        return distant::run(program, home, seconds).await;
+    }
     let plans = Vec::from_iter(PLANS.into_iter().filter(|it| it.0.starts_with(only)));
     if plans.is_empty() {
         return Err(format!("the nodes are {}", PLANS.map(|it| it.0).join(", ")).into());

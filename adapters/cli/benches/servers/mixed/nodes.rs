@@ -16,6 +16,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 pub(super) const COUNT: usize = 5;
+const DISTANT: &str = "192.0.2.2";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -30,12 +31,14 @@ pub(super) enum Kind {
 #[derive(Clone, Copy)]
 pub(super) struct Plan {
     pub(super) kind: Kind,
-    /// `heartbeat_timeout_ms`.
+    /// The election timeout of one of the presets, in milliseconds.
     pub(super) timeout: u32,
     /// How many clients sign. Those of a hybrid cluster have a key each, and the others share the first.
     pub(super) signers: usize,
     /// The file of a council has no `[tls]`, and the benchmark speaks no HTTPS. The nodes that are compared with these have none either.
     pub(super) has_tls: bool,
+    /// Whether all reach each other at the address that `tests/distant.py` delays.
+    pub(super) is_distant: bool,
 }
 
 pub(super) struct Nodes {
@@ -50,9 +53,10 @@ pub(super) struct Nodes {
 impl Nodes {
     /// A cluster gets the groups 1 and 2.
     pub(super) fn start(program: &str, home: &Path, plan: Plan) -> Result<Self, Failed> {
+        let host = if plan.is_distant { DISTANT } else { "127.0.0.1" };
         let mut addresses =
-            free_ports::<{ 2 * COUNT + 1 }>()?.map(|it| format!("127.0.0.1:{it}")).to_vec();
-        let http = addresses.remove(2 * COUNT);
+            free_ports::<{ 2 * COUNT + 1 }>()?.map(|it| format!("{host}:{it}")).to_vec();
+        let http = addresses.remove(2 * COUNT).replace(DISTANT, "127.0.0.1");
         let (councils, folder) = (addresses.split_off(COUNT), tempfile::tempdir_in(home)?);
         let mut it = Self { processes: Processes::default(), folder, plan, addresses, http };
         let is_cluster = matches!(plan.kind, Kind::Cluster | Kind::HybridCluster);
@@ -64,9 +68,15 @@ impl Nodes {
             ),
         )?;
         let shared = it.shared_tables(&councils)?;
-        for (id, listen) in (1..).zip(it.addresses.clone()) {
+        for (id, address) in (1..).zip(it.addresses.clone()) {
+            let listen = address.replace(DISTANT, "0.0.0.0");
             let (name, config) = (it.name(id), it.file(&format!("node{id}.toml")));
             let own = format!("[node]\n{name}\nlisten = '{listen}'\ndata = 'data{id}'\n");
+            let own = if plan.kind == Kind::Council {
+                own
+            } else {
+                format!("{own}advertise = '{address}'\n")
+            };
             let tls = format!("[tls]\nidentity = 'keys/node-{id}{suffix}.pem'\n");
             fs::write(&config, own + if plan.has_tls { &tls } else { "" } + &shared)?;
             let (mut node, log) =
@@ -133,11 +143,12 @@ impl Nodes {
     fn shared_tables(&self, councils: &[String]) -> Result<String, Failed> {
         let key = |name: &str| -> Result<PublicKey, Failed> { Ok(self.keys(name)?.public()) };
         let Plan { kind, timeout, signers, .. } = self.plan;
-        let raft = format!(
-            "[consensus_group]\nreplication_factor = {COUNT}\nheartbeat_timeout_ms = {timeout}\n"
-        );
+        let preset = if timeout == super::WAN { "wan" } else { "lan" };
+        let raft =
+            format!("[consensus_group]\nreplication_factor = {COUNT}\npreset = '{preset}'\n");
         let hybrid = format!("{raft}tolerates = 'byzantine'\n");
         let mut text = match kind {
+            Kind::Raft if self.plan.is_distant => raft + "read_lease_drift_ppm = 1000\n",
             Kind::Raft => raft,
             Kind::Hybrid => hybrid,
             Kind::Council => "[group]\n".to_owned(),
