@@ -1,6 +1,7 @@
 //! `quorate init`: the configuration files, keys and certificates of a new group or cluster.
 
 mod created;
+mod pbft;
 mod places;
 
 use crate::keys::{self, Draft, Order};
@@ -42,6 +43,9 @@ pub(crate) struct Options {
     /// Write the files of a cluster, whose nodes have many groups. Each group gets three replicas, or four with --tolerates byzantine.
     #[arg(long)]
     cluster: bool,
+    /// Write the files of a group in which PBFT orders every command, for `quorate council serve`. It has at least 4 nodes.
+    #[arg(long, conflicts_with_all = ["cluster", "tolerates"])]
+    pbft: bool,
     /// Make no certificates: traffic is neither encrypted nor authenticated.
     #[arg(long)]
     no_tls: bool,
@@ -62,7 +66,8 @@ pub(crate) fn run(options: &Options) -> Verdict {
     let data_of = |place: &Place| folder.join(format!("data/{}", place.id));
     let has_liars = options.tolerates == Tolerates::Byzantine;
     let signing_keys = SIGNING_KEYS.map(|(file, what)| (folder.join(file), what));
-    let signing_keys = if has_liars { &signing_keys[..] } else { &[] };
+    let signing_keys =
+        if has_liars { &signing_keys[..] } else { &signing_keys[..usize::from(options.pbft)] };
     // A node with an old data folder would belong to another group.
     places.iter().flat_map(|it| [file_of(it), data_of(it)]).try_for_each(|it| vacant(&it))?;
     let certificates =
@@ -74,6 +79,7 @@ pub(crate) fn run(options: &Options) -> Verdict {
     certificates.iter().try_for_each(|it| created.file(&it.file, &it.content, 0o600))?;
     let replicas = places.len().min(if has_liars { 4 } else { 3 });
     let mut group = match (options.cluster, has_liars) {
+        _ if options.pbft => pbft::shared_tables(&mut created, &folder, &places)?,
         (true, _) => format!("\n[groups]\n\n[consensus_group]\nreplication_factor = {replicas}\n"),
         (false, true) => "\n[consensus_group]\n".to_owned(),
         (false, false) => String::new(),
@@ -85,7 +91,7 @@ pub(crate) fn run(options: &Options) -> Verdict {
              \n[[client]]\nid = 1\nkey = \"{client}\"\nholder = \"{CLIENT}\"\n"
         );
     }
-    for place in &places {
+    for place in places.iter().filter(|_| !options.pbft) {
         group += &format!("\n[[member]]\nid = {}\naddress = \"{}\"\n", place.id, place.address);
         if let Some(council) = &place.council {
             let key = created.signing_key(&data_of(place).join("council/key"))?;
@@ -94,7 +100,8 @@ pub(crate) fn run(options: &Options) -> Verdict {
     }
     // These come last: no node can start before all keys are there.
     for place in &places {
-        let text = own_tables(place, options) + &group;
+        let text =
+            if options.pbft { pbft::own_table(place) } else { own_tables(place, options) } + &group;
         created.file(&file_of(place), text.as_bytes(), 0o666)?;
     }
     created.keep();
@@ -152,7 +159,13 @@ fn next_steps(options: &Options, places: &[Place]) -> Vec<String> {
         } else {
             String::new()
         };
-        let key = if has_liars { ", data/N/council/key" } else { "" };
+        let key = if has_liars {
+            ", data/N/council/key"
+        } else if options.pbft {
+            ", data/N/key"
+        } else {
+            ""
+        };
         lines.push(format!(
             "Copy to the machine of node N, with these paths: nodeN.toml{certificate}{key}. Start each node there:"
         ));
@@ -162,7 +175,8 @@ fn next_steps(options: &Options, places: &[Place]) -> Vec<String> {
     for Place { id, http, .. } in places {
         let http = http.as_ref().map(|it| format!(" --http {}", word(&it.listen().to_string())));
         let http = http.unwrap_or_default();
-        lines.push(format!("  quorate serve --config node{id}.toml{http} 2>>node{id}.log &"));
+        let serve = if options.pbft { pbft::serve(*id, options) } else { "serve".to_owned() };
+        lines.push(format!("  quorate {serve} --config node{id}.toml{http} 2>>node{id}.log &"));
     }
     let nodes: Vec<_> = places.iter().map(|it| it.address.to_string()).collect();
     let identity = if has_tls { " --identity keys/admin.pem" } else { "" };
@@ -174,6 +188,10 @@ fn next_steps(options: &Options, places: &[Place]) -> Vec<String> {
     };
     lines.push(format!("{first}, and look at the group:"));
     lines.extend(enter.filter(|_| !is_local));
+    if options.pbft {
+        lines.extend(pbft::first_commands(identity));
+        return lines;
+    }
     if options.cluster {
         let signed = format!("--config node1.toml --key keys/operator.key{identity}");
         lines.push(format!(

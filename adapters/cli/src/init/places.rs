@@ -78,7 +78,7 @@ pub(super) struct Place {
 pub(super) fn of(options: &Options) -> Result<Vec<Place>, Failure> {
     let has_council = options.tolerates == Tolerates::Byzantine;
     let given = Some(options.addresses.len()).filter(|count| *count > 0);
-    let usual = if has_council { FEWEST_WITH_LIAR } else { 3 };
+    let usual = if has_council || options.pbft { FEWEST_WITH_LIAR } else { 3 };
     let count = options.nodes.or(given).unwrap_or(usual);
     let usage = |line: String| Err(Failure::Usage(line));
     if let Some(given) = given.filter(|given| *given != count) {
@@ -86,7 +86,7 @@ pub(super) fn of(options: &Options) -> Result<Vec<Place>, Failure> {
             "--nodes is {count}, but --addresses has {given}; leave out --nodes"
         ));
     }
-    let fewest = if has_council { FEWEST_WITH_LIAR } else { 1 };
+    let fewest = if has_council || options.pbft { FEWEST_WITH_LIAR } else { 1 };
     // Further nodes join such a cluster.
     let most = if options.cluster && !has_council { cluster::NODES } else { Members::MOST };
     if !(fewest..=most).contains(&count) {
