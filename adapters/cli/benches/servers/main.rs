@@ -132,7 +132,8 @@ fn usage() -> ExitCode {
          --ours     without etcd\n\
          --alone    only the rows of a node without a quorum\n\
          --count    instead of rates, the instructions and system calls of a command; needs valgrind and perf\n\
-         --mixed    instead, normal and critical commands on five nodes with TLS: all, hybrid, cluster, raft, crowd, http, distant\n\
+         --mixed    instead, normal and critical commands on five nodes with TLS: all, hybrid, cluster, raft, crowd, http, distant;\n\
+         \x20          or in so many groups: normal:300, critical:300, jetstream:300\n\
          --seconds  how long each row is measured, at least 1\n\
          --row      only this row, by its work, clients and connections: lease,256,8\n\
          --program  another `quorate` than the one of this build; several take turns, each with a line of its own"

@@ -31,9 +31,22 @@ const WITHIN: Duration = Duration::from_secs(10);
 pub(super) fn normal(nodes: &Nodes, group: GroupId, handles: usize) -> Result<Call, Failed> {
     let identity = nodes.identity()?;
     let handle = |_| Handle::<State>::secured(&nodes.addresses, group, WITHIN, identity.clone());
-    let (all, name) =
-        ((0..handles).map(handle).collect::<Result<Vec<_>, _>>()?, Name::new("visits")?);
-    Ok(Call::new(if group == GROUP { "normal" } else { "neighbour" }, move |nth| {
+    let all = (0..handles).map(handle).collect::<Result<_, _>>()?;
+    adding(if group == GROUP { "normal" } else { "neighbour" }, all)
+}
+
+/// The same in each of so many groups, whose handles share their connections.
+pub(super) fn normal_in_all(nodes: &Nodes, groups: usize) -> Result<Call, Failed> {
+    let first = Handle::<State>::secured(&nodes.addresses, GROUP, WITHIN, nodes.identity()?)?;
+    adding(
+        "normal",
+        (1..=groups as u64).map(|it| first.beside(GroupId::new(it))).collect::<Result<_, _>>()?,
+    )
+}
+
+fn adding(title: &'static str, all: Vec<Handle<State>>) -> Result<Call, Failed> {
+    let (handles, name) = (all.len(), Name::new("visits")?);
+    Ok(Call::new(title, move |nth| {
         let (handle, add) = (
             all[nth % handles].within(WITHIN),
             Extended::Second(data::Command::Add { name, amount: 1 }),
@@ -107,7 +120,7 @@ async fn post(to: &mut BufReader<TcpStream>) -> Result<bool, Failed> {
     Ok(head.starts_with("HTTP/1.1 200"))
 }
 
-fn acquire() -> Result<lease::Command, Failed> {
+pub(super) fn acquire() -> Result<lease::Command, Failed> {
     let scope = Name::new("baton")?;
     Ok(lease::Command::Acquire { scope, holder: scope, duration: Span::secs(600) })
 }

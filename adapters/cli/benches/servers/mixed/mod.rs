@@ -2,7 +2,9 @@
 
 mod clients;
 mod distant;
+mod jetstream;
 mod load;
+mod many;
 mod nodes;
 mod row;
 
@@ -28,7 +30,7 @@ const HANDLE: usize = 256;
 const OVERLOAD: usize = 5;
 
 const fn secured(kind: Kind, timeout: u32, signers: usize) -> Plan {
-    Plan { kind, timeout, signers, has_tls: true, is_distant: false }
+    Plan { kind, timeout, signers, has_tls: true, is_distant: false, count: nodes::COUNT }
 }
 
 const fn plain(kind: Kind, timeout: u32, signers: usize) -> Plan {
@@ -59,6 +61,12 @@ pub(crate) async fn run(
 ) -> Result<(), Failed> {
     if let ("distant", [program]) = (only, programs) {
         return distant::run(program, home, seconds).await;
+    }
+    if let Some((part, groups)) = only.split_once(':') {
+        for program in programs {
+            many::run(program, home, seconds, (part, groups.parse()?)).await?;
+        }
+        return Ok(());
     }
     let plans = Vec::from_iter(PLANS.into_iter().filter(|it| it.0.starts_with(only)));
     if plans.is_empty() {

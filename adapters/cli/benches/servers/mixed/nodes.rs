@@ -3,7 +3,7 @@
 use crate::Failed;
 use crate::ours::GROUP;
 use crate::processes::{Processes, free_ports};
-use quorate::id::ClientId;
+use quorate::id::{ClientId, GroupId};
 use quorate_host::signing::{Keys, PublicKey};
 use quorate_host::tls::Identity;
 use quorate_host::wire::diagnostics::FIGURES;
@@ -39,6 +39,8 @@ pub(super) struct Plan {
     pub(super) has_tls: bool,
     /// Whether all reach each other at the address that `tests/distant.py` delays.
     pub(super) is_distant: bool,
+    /// How many nodes run. Each has a replica of each group.
+    pub(super) count: usize,
 }
 
 pub(super) struct Nodes {
@@ -58,6 +60,7 @@ impl Nodes {
             free_ports::<{ 2 * COUNT + 1 }>()?.map(|it| format!("{host}:{it}")).to_vec();
         let http = addresses.remove(2 * COUNT).replace(DISTANT, "127.0.0.1");
         let (councils, folder) = (addresses.split_off(COUNT), tempfile::tempdir_in(home)?);
+        addresses.truncate(plan.count);
         let mut it = Self { processes: Processes::default(), folder, plan, addresses, http };
         let is_cluster = matches!(plan.kind, Kind::Cluster | Kind::HybridCluster);
         let (group, suffix) = if is_cluster { (0, ".group-0") } else { (1, "") };
@@ -85,16 +88,32 @@ impl Nodes {
             node.args(["serve", "--config"]).arg(config).stderr(log);
             it.processes.spawn(node.args(["--http", &it.http].iter().filter(|_| id == 1)))?;
         }
-        let whom = match plan.kind {
-            Kind::Cluster => format!("--nodes {}", it.addresses.join(",")),
-            Kind::HybridCluster => "--config node1.toml --key keys/operator.key".to_owned(),
-            Kind::Raft | Kind::Hybrid | Kind::Council => return Ok(it),
-        };
-        it.run(
-            program,
-            &format!("group create 1-2 --timeout 1m --identity keys/admin.pem {whom}"),
-        )?;
+        if is_cluster {
+            it.create(program, 2)?;
+        }
         Ok(it)
+    }
+
+    /// Creates the groups up to this one.
+    pub(super) fn create(&self, program: &str, last: usize) -> Result<(), Failed> {
+        let whom = match self.plan.kind {
+            Kind::Cluster => format!("--nodes {}", self.addresses.join(",")),
+            _ => "--config node1.toml --key keys/operator.key".to_owned(),
+        };
+        self.run(
+            program,
+            &format!("group create 1-{last} --timeout 5m --identity keys/admin.pem {whom}"),
+        )
+    }
+
+    /// The resident memory of a node, in KiB.
+    pub(super) fn memory(&self) -> f64 {
+        let texts =
+            self.processes.ids().flat_map(|it| fs::read_to_string(format!("/proc/{it}/status")));
+        let of = |it: String| {
+            it.split_once("RssAnon:")?.1.split_whitespace().next()?.parse::<f64>().ok()
+        };
+        texts.filter_map(of).sum::<f64>() / self.plan.count as f64
     }
 
     fn run(&self, program: &str, words: &str) -> Result<(), Failed> {
@@ -142,10 +161,10 @@ impl Nodes {
 
     fn shared_tables(&self, councils: &[String]) -> Result<String, Failed> {
         let key = |name: &str| -> Result<PublicKey, Failed> { Ok(self.keys(name)?.public()) };
-        let Plan { kind, timeout, signers, .. } = self.plan;
+        let Plan { kind, timeout, signers, count, .. } = self.plan;
         let preset = if timeout == super::WAN { "wan" } else { "lan" };
         let raft =
-            format!("[consensus_group]\nreplication_factor = {COUNT}\npreset = '{preset}'\n");
+            format!("[consensus_group]\nreplication_factor = {count}\npreset = '{preset}'\n");
         let hybrid = format!("{raft}tolerates = 'byzantine'\n");
         let mut text = match kind {
             Kind::Raft if self.plan.is_distant => raft + "read_lease_drift_ppm = 1000\n",
@@ -192,6 +211,15 @@ impl Nodes {
         &self,
         names: [&str; N],
     ) -> Result<[Option<u64>; N], Failed> {
+        self.counts_in(GROUP, names)
+    }
+
+    /// The same for any group. The directory has the figures of whole nodes.
+    pub(super) fn counts_in<const N: usize>(
+        &self,
+        group: GroupId,
+        names: [&str; N],
+    ) -> Result<[Option<u64>; N], Failed> {
         let (mut texts, within) = (Vec::new(), Duration::from_secs(30));
         if let ServerConfig::Council(config, _) = self.config()? {
             for (_, it) in quorate_std::council::status::ask(
@@ -206,7 +234,7 @@ impl Nodes {
         } else {
             let asker = Asker::new(self.identity()?);
             for address in &self.addresses {
-                texts.extend(asker.answer(address, GROUP, within, FIGURES)?);
+                texts.extend(asker.answer(address, group, within, FIGURES)?);
             }
         }
         Ok(names.map(|name| {

@@ -193,7 +193,7 @@ pub fn certified_cluster<S: Service<Command: Codec>>(
             Err(Error::Request(Failure::NoAnswer { .. } | Failure::Unknown { .. })) => {
                 done.missing.push((group, SILENT.to_owned()))
             }
-            Err(error) => done.missing.push((group, Failure::from(error).to_string())),
+            Err(error) => done.missing.push((group, Error::into_failure(error).to_string())),
         }
     }
     Ok(done)
