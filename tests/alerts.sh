@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks packaging/alerts.yml with `promtool test rules`, on the metrics of real nodes: groups that are well, and groups with
 # a fault. The metrics of each scene are taken to stay for half an hour. It installs promtool if that is missing.
-# The last line is `alerts: ok`.
+# All of them must pass `promtool check metrics`. The last line is `alerts: ok`.
 #
 #   tests/alerts.sh PROGRAM              such as target/release/quorate
 #   tests/alerts.sh PROGRAM SECONDS      runs each kind of node so long instead, half idle and half under mixed load.
@@ -82,6 +82,7 @@ fires() { # fires GROUP ALERTS NODE...: whether exactly these alerts fire on the
     [ "$group" != tls ] || scheme=https
     for n; do
         curl -fsS -m 20 --noproxy '*' -k -o "$group/$n.metrics" "$scheme://$(at "$group" $((20 + n)))/metrics" || return 1
+        promtool check metrics <"$group/$n.metrics" || return 1
         taken+=("$group/$n.metrics")
     done
     cat "${taken[@]}" >>all.metrics

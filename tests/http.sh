@@ -72,10 +72,7 @@ lease db ann | grep -q '"holder":"ann","token":' || fail "curl was given no leas
 wait "$debian" || { cat debian.log; fail "the packages of Debian"; }
 tail -n 1 debian.log
 curl -fsS "$http/metrics" >metrics
-# promtool reads the older text format, in which the names of counters end with `_total` in the comments too.
-awk 'NR == FNR { if ($2 == "TYPE" && $4 == "counter") counters[$3]; next } /^#/ && $3 in counters { $3 = $3 "_total" } 1' \
-    metrics metrics >older
-part "the metrics" 10 promtool check metrics <older
+part "the metrics" 10 promtool check metrics <metrics
 part "the alerts" 10 promtool check rules "$source/packaging/alerts.yml"
 # The expressions of the dashboard, as rules that record them.
 python3 - "$source/packaging/dashboard.json" >dashboard.yml <<'PYTHON'

@@ -6,7 +6,7 @@ use crate::metrics;
 use crate::shared::Shared;
 use axum::Router;
 use axum::extract::State;
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use quorate_host::__private::member_ready;
@@ -83,9 +83,12 @@ async fn status(State(member): State<Watched>) -> Response {
     Answer(StatusObject { summary: status.summary(), figures: status.figures() }).into_response()
 }
 
-async fn show_metrics(State(member): State<Watched>) -> Response {
+async fn show_metrics(State(member): State<Watched>, request: HeaderMap) -> Response {
     let is_ready = readiness(&member).await.is_ok();
     let status = member.status().await;
     let figures = status.as_ref().map(|it| it.figures().clone()).unwrap_or_default();
-    metrics::answer(metrics::Node { is_up: status.is_some(), is_ready, status: None, figures })
+    metrics::answer(
+        &request,
+        metrics::Node { is_up: status.is_some(), is_ready, status: None, figures },
+    )
 }

@@ -44,6 +44,7 @@ mod cluster;
 mod council;
 mod data;
 mod events;
+mod exposition;
 mod gateway;
 mod health;
 mod leases;

@@ -1,11 +1,11 @@
 //! The figures of the node, in the format of OpenMetrics.
 
+use crate::exposition;
 use crate::gateway::Gateway;
 use crate::health::readiness;
 use crate::node::figures;
 use axum::extract::State;
-use axum::http::StatusCode;
-use axum::http::header::CONTENT_TYPE;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::text::encode;
@@ -19,12 +19,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-const FORMAT: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 /// How long the node has to answer.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-pub(crate) async fn show(State(gateway): State<Gateway>) -> Response {
-    answer(gateway.health.metrics.get(look(&gateway)).await)
+pub(crate) async fn show(State(gateway): State<Gateway>, request: HeaderMap) -> Response {
+    answer(&request, gateway.health.metrics.get(look(&gateway)).await)
 }
 
 async fn look(gateway: &Gateway) -> Node {
@@ -37,9 +36,9 @@ async fn look(gateway: &Gateway) -> Node {
     Node { is_up: status.is_ok(), is_ready, status: status.ok(), figures }
 }
 
-pub(crate) fn answer(node: Node) -> Response {
+pub(crate) fn answer(request: &HeaderMap, node: Node) -> Response {
     match text_of(node) {
-        Ok(text) => ([(CONTENT_TYPE, FORMAT)], text).into_response(),
+        Ok(text) => exposition::answer(request, text),
         Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
     }
 }

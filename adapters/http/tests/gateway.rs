@@ -205,7 +205,19 @@ async fn health_metrics_and_the_page_are_shown() {
     assert_eq!(group.get("/readyz").await.0, 200);
     let (code, status) = group.get("/status").await;
     assert!(code == 200 && status.contains(r#""role":"leader""#), "{status}");
-    let (code, metrics) = group.get("/metrics").await;
+    let open = "Accept: application/openmetrics-text;version=1.0.0";
+    for accept in ["Accept: */*", &format!("{open};q=0"), &format!("{open};q=0.2, text/plain")] {
+        let plain = group.exchange("GET /metrics", &format!("{accept}\r\n"), "").await;
+        for part in [
+            "text/plain; version=0.0.4",
+            "# HELP quorate_ignored_total ",
+            "# TYPE quorate_ignored_total counter",
+        ] {
+            assert!(plain.contains(part) && !plain.contains("# EOF"), "{part} in {plain}");
+        }
+    }
+    let accept = format!("{open};q=0.5,text/plain;q=0.3,*/*;q=0.1\r\n");
+    let (code, metrics) = group.ask("GET /metrics", &accept, "").await;
     assert_eq!(code, 200);
     for line in [
         "quorate_up 1\n",
