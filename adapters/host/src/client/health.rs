@@ -8,7 +8,8 @@ use crate::group::cluster::directory::DIRECTORY;
 use crate::group::council::{MemberStatus, Monitor};
 use crate::observer::health::Readiness;
 use crate::tls::Identity;
-use crate::wire::diagnostics::{CONFIRM, EPOCH, FIGURES, READY, named_in, request_under};
+use crate::wire::census::Census;
+use crate::wire::diagnostics::{CENSUS, CONFIRM, EPOCH, FIGURES, READY, named_in, request_under};
 use crate::wire::frame;
 use crate::wire::protocol::{Ask, Member, ReplyBody, Status};
 use quorate::id::GroupId;
@@ -26,6 +27,8 @@ const READ: Duration = Duration::from_secs(3);
 const CHECK: Duration = Duration::from_secs(6);
 /// For how long the answers of the other voters count.
 const HEARD: Duration = Duration::from_secs(1);
+/// How long the nodes of a cluster have to answer before it matters which of them lead.
+const PROMPT: Duration = Duration::from_millis(250);
 /// The first and the longest pause before a node is asked again.
 const PAUSES: [Duration; 2] = [Duration::from_millis(5), Duration::from_millis(400)];
 /// The most committed entries that a ready node may have left to apply.
@@ -108,7 +111,7 @@ impl Probe {
         Arc::new(Self { target, exchange, voters: Mutex::default() })
     }
 
-    /// Whether the node and a quorum can store, and commands from this process reach a leader.
+    /// Whether the node and a quorum can store, and commands from this process reach the leader of each group.
     pub fn ready(self: &Arc<Self>) -> Verdict {
         if let Some(monitor) = &self.target.monitor {
             return member_ready(monitor);
@@ -118,7 +121,8 @@ impl Probe {
         let mut heard = self.voters.lock().unwrap_or_else(PoisonError::into_inner);
         heard.take_if(|it| it.0.elapsed() >= HEARD);
         let ask = || {
-            let verdict = self.can_store();
+            let members = self.members().unwrap_or_default();
+            let verdict = self.reaches_leaders(&members).and_then(|()| self.can_store(members));
             (Instant::now(), verdict)
         };
         heard.get_or_insert_with(ask).1.clone()
@@ -234,10 +238,78 @@ impl Probe {
         }))
     }
 
+    /// Asks several nodes at once, or in turn at the limit of threads. Each question runs to its end, because a node counts and logs a
+    /// connection that is closed too early.
+    fn ask_each<N: Clone + Send + 'static, T: Send + 'static>(
+        self: &Arc<Self>,
+        nodes: &[N],
+        ask: fn(&Self, &N) -> T,
+    ) -> mpsc::Receiver<T> {
+        let (say, said) = mpsc::sync_channel(nodes.len());
+        for node in nodes {
+            let (it, say, node) = (Arc::clone(self), say.clone(), node.clone());
+            let ask = move || drop(say.send(ask(&it, &node)));
+            if thread::Builder::new().name("ready".to_owned()).spawn(ask.clone()).is_err() {
+                ask();
+            }
+        }
+        said
+    }
+
+    /// Fails if a node of a cluster leads groups, and answers only the others. A node that is down is no reason to send clients elsewhere.
+    fn reaches_leaders(self: &Arc<Self>, members: &[Member]) -> Verdict {
+        if self.target.group != DIRECTORY {
+            return Ok(());
+        }
+        let (began, mut addresses) = (Instant::now(), self.target.nodes.clone());
+        addresses.extend(members.iter().take(u8::MAX.into()).map(|it| it.address.clone()));
+        addresses.sort_unstable();
+        addresses.dedup();
+        // A census of many groups is costly, and needless if all nodes answer.
+        let said = self.ask_each(&addresses, |it, at| {
+            status_in(it.send(at, request(DIRECTORY, Ask::Status), READ)?)
+        });
+        let mut silent = Vec::from_iter(members.iter().map(|it| it.node));
+        while !silent.is_empty()
+            && let Ok(status) = said.recv_timeout(PROMPT)
+        {
+            silent.retain(|node| !status.as_ref().is_ok_and(|it| it.node == *node));
+        }
+        while !silent.is_empty()
+            && let Some((group, node)) = self.led_elsewhere(&addresses)
+        {
+            // The others need a moment to notice that a node has failed.
+            if began.elapsed() >= READ {
+                return Err(format!(
+                    "the leader of group {group} is out of reach: node {node} answers only other nodes; check the network and the firewall on the way to it"
+                ));
+            }
+            thread::sleep(PROMPT);
+        }
+        Ok(())
+    }
+
+    /// A group whose leader is not among the nodes that answer, and a node that may lead it.
+    fn led_elsewhere(self: &Arc<Self>, addresses: &[String]) -> Option<(u64, u64)> {
+        let said = self.ask_each(addresses, |it, at| it.ask(at, CENSUS, READ));
+        let mut all = Vec::<Census>::new();
+        for answer in said.iter().flatten() {
+            // A node of an older version does not say what it leads.
+            let census = Census::read(&named_in(answer)?)?;
+            all.retain(|it| it.by != census.by);
+            let most = majority::size(census.nodes.len());
+            all.push(census);
+            if all.len() >= most {
+                Census::led_elsewhere(&all)?;
+            }
+        }
+        Census::led_elsewhere(&all)
+    }
+
     /// A quiet group confirms reads although the disks of a quorum hang. So this fails if a voter says that it is not ready, and the
     /// ready ones are no quorum. Silence alone proves nothing: the leader may reach voters that this node does not.
-    fn can_store(self: &Arc<Self>) -> Verdict {
-        let (Some(mut voters), Ok(own)) = (self.members(), self.status()) else { return Ok(()) };
+    fn can_store(self: &Arc<Self>, mut voters: Vec<Member>) -> Verdict {
+        let (false, Ok(own)) = (voters.is_empty(), self.status()) else { return Ok(()) };
         voters.retain(|it| it.role == "leader" || it.role == "voter");
         voters.truncate(quorate::id::Members::MOST);
         let all = voters.len();
@@ -246,17 +318,7 @@ impl Probe {
         // The caller has found this node ready.
         voters.retain(|it| it.node != own.node);
         let (mut ready, mut complaint) = (all - voters.len(), None);
-        // Each question runs to its end, because a node counts and logs a connection that is closed too early.
-        let (say, said) = mpsc::sync_channel(all);
-        for voter in voters {
-            let (it, say) = (Arc::clone(self), say.clone());
-            let ask = move || drop(say.send((voter.node, it.settled_at(&voter.address))));
-            thread::Builder::new()
-                .name("ready".to_owned())
-                .spawn(ask)
-                .map_err(|it| format!("cannot start a thread: {it}"))?;
-        }
-        drop(say);
+        let said = self.ask_each(&voters, |it, voter| (voter.node, it.settled_at(&voter.address)));
         while ready < needed {
             match said.recv() {
                 Ok((_, Ok(()))) => ready += 1,

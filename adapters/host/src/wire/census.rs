@@ -112,7 +112,7 @@ impl GroupHealth {
 /// All groups of a cluster, as one node sees them, or as several do together.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Census {
-    by: u64,
+    pub(crate) by: u64,
     has_liars: bool,
     /// The nodes.
     pub nodes: Vec<u64>,
@@ -183,6 +183,21 @@ impl Census {
             merged.add(*group, replicas);
         }
         Some(merged)
+    }
+
+    /// A group that none of these nodes leads, and another of its voters, which they find running.
+    pub(crate) fn led_elsewhere(all: &[Self]) -> Option<(u64, u64)> {
+        let merged = Self::merge(all)?;
+        let leads = |it: &GroupHealth| it.replicas.iter().any(|it| it.1 == Presence::Leads);
+        let is_led = |group| all.iter().filter_map(|it| it.group(group)).any(leads);
+        let is_other = |it: &&(u64, Presence)| {
+            it.1 == Presence::Runs && all.iter().all(|said| said.by != it.0)
+        };
+        let mut rest = merged
+            .groups
+            .iter()
+            .filter(|it| it.condition != Condition::NoQuorum && !is_led(it.group));
+        rest.find_map(|it| Some((it.group, it.replicas.iter().find(is_other)?.0)))
     }
 
     /// The group with this number.

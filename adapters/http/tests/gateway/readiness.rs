@@ -2,8 +2,8 @@
 
 use quorate_host::__private::{Probe, Target};
 use quorate_host::client::session::KnownGroup;
-use quorate_host::wire::diagnostics::{READY, request_under};
-use quorate_host::wire::protocol::{Ask, ReplyBody, Status};
+use quorate_host::wire::diagnostics::{CENSUS, READY, request_under};
+use quorate_host::wire::protocol::{Ask, Member, ReplyBody, Status};
 use quorate_http::{Gateway, serve};
 use quorate_tokio::{
     Application, Builder, Failure, Group, GroupId, GroupSetup, Node, NodeId, Position,
@@ -83,4 +83,49 @@ fn a_follower_that_cannot_reach_its_leader_is_not_ready() {
         }
     });
     assert!(probe.ready().unwrap_err().contains("leader is blocked"));
+}
+
+/// Node 1 leads the directory, and cannot reach node 3, which it takes for down. Node 2 says `SAID` about group 7.
+fn in_a_cluster<const SAID: usize>() -> Result<(), String> {
+    let target = Target {
+        nodes: vec!["1".to_owned()],
+        group: GroupId::ZERO,
+        identity: None,
+        known: KnownGroup::default(),
+        monitor: None,
+    };
+    let probe = Probe::new(target, |_, address, group, within, frame, _| {
+        let frame = frame.unwrap();
+        let asks = |it| frame == quorate_host::client::session::request(group, it).unwrap();
+        let member = |node: u64| Member {
+            node,
+            life: None,
+            slot: 0,
+            address: node.to_string(),
+            role: "voter".to_owned(),
+            leaves: false,
+        };
+        let status = format!(
+            r#"{{"node": {address}, "group": 0, "role": "leader", "term": 1, "leader": 1,
+            "first": 1, "last": 1, "durable": 1, "commit": 1, "applied": 1, "lag": 0}}"#
+        );
+        if address == "3" {
+            Err(Failure::NoAnswer { within, nodes: Vec::new() })
+        } else if frame == request_under(CENSUS, group).unwrap() {
+            let said = ["0r1r2d", "0r1L2r", "0r1r2r"][if address == "1" { 0 } else { SAID }];
+            Ok(ReplyBody::Busy(format!("crash {address} 1 2 3\n7 {said}")))
+        } else if asks(Ask::Members) {
+            Ok(ReplyBody::Members([1, 2, 3].map(member).to_vec()))
+        } else {
+            Ok(ReplyBody::Status(serde_json::from_str(&status).unwrap()))
+        }
+    });
+    probe.ready()
+}
+
+#[test]
+fn a_node_of_a_cluster_must_reach_the_nodes_that_lead() {
+    assert_eq!(in_a_cluster::<0>(), Ok(()), "node 3 is down");
+    assert_eq!(in_a_cluster::<1>(), Ok(()), "node 3 leads nothing");
+    assert!(in_a_cluster::<2>().unwrap_err().contains("group 7 is out of reach: node 3 "));
 }

@@ -23,7 +23,7 @@ pub fn probe(target: Target) -> Arc<Probe> {
 
 impl Node {
     /// Whether to send this node clients: it and a quorum can store, and commands from this process reach the leader. In a cluster that
-    /// is the leader of the directory. This is the check of `/readyz`. It takes several seconds if a disk or a node hangs.
+    /// is the leader of each group. This is the check of `/readyz`. It takes several seconds if a disk or a node hangs.
     ///
     /// # Errors
     /// [`Failure::Refused`] says why the node is not ready.
