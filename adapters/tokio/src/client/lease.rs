@@ -18,10 +18,12 @@ use std::time::Duration;
 use tokio::select;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
-use tokio::time::{sleep, sleep_until};
+use tokio::time::sleep;
 
 /// How often a watch polls the group for new events.
 const POLL: Duration = Duration::from_millis(100);
+/// How often a holder reads its clock. The timers of tokio stand still while the computer is suspended.
+const TICK: Duration = Duration::from_millis(100);
 
 /// A lease that this service holds. It is renewed until it is lost or dropped. Dropping it releases it in the
 /// background.
@@ -60,9 +62,11 @@ impl Lease {
         self.until.borrow().map_or(Duration::ZERO, |until| self.clock.left(until))
     }
 
-    /// Waits until the lease is lost.
+    /// Waits until the lease is lost. If it has run out while the computer was suspended, that takes at most 100 ms after waking.
     pub async fn lost(&mut self) {
-        let _ = self.until.wait_for(Option::is_none).await;
+        if !self.left().is_zero() {
+            let _ = self.until.wait_for(Option::is_none).await;
+        }
     }
 
     /// Releases the lease, and waits for the answer.
@@ -229,10 +233,9 @@ impl Keeper {
         let renew = || Box::pin(self.route.propose(Command::Renew { scope: self.scope, token }));
         let mut renewal = None;
         while let Some(deadline) = machine.deadline() {
-            let wait = tokio::time::Instant::now() + self.clock.left(deadline);
             let input = select! {
                 () = held.closed() => return,
-                () = sleep_until(wait) => Input::Tick,
+                () = run_down(|| self.clock.left(deadline)) => Input::Tick,
                 (request, answer) = answer_to(&mut renewal) => {
                     renewal = None;
                     match answer {
@@ -264,6 +267,16 @@ impl Keeper {
         // The state machine refuses only to acquire a lease that it holds, which does not happen here.
         let _ = machine.step(self.clock.now(), input, &mut outputs);
         outputs
+    }
+}
+
+/// Waits until no time is left.
+async fn run_down(left: impl Fn() -> Duration) {
+    loop {
+        sleep(left().min(TICK)).await;
+        if left().is_zero() {
+            return;
+        }
     }
 }
 
@@ -315,5 +328,16 @@ impl Watch {
     #[must_use]
     pub const fn cursor(&self) -> Cursor {
         self.following.cursor()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_holder_notices_time_that_the_timers_have_missed() {
+        let left = std::cell::Cell::new(Duration::from_secs(3_600));
+        tokio::time::timeout(Duration::from_secs(5), run_down(|| left.take())).await.unwrap();
     }
 }
