@@ -174,7 +174,7 @@ impl Stream {
         }
         match self.phase {
             Phase::Connects | Phase::Over => {}
-            Phase::Aborts => self.end(inputs),
+            Phase::Aborts => self.close(socket, inputs),
             Phase::Open | Phase::Ended | Phase::Closes => self.write(socket, inputs),
         }
         self.phase == Phase::Open && (has_more || is_crowded && !self.outbox.is_crowded())
@@ -238,10 +238,17 @@ impl Stream {
             }
         }
         if self.phase == Phase::Closes {
-            self.end(inputs);
+            self.close(socket, inputs);
         } else if self.stuck.take().is_some() {
             self.report(Report::Drained, inputs);
         }
+    }
+
+    fn close(&mut self, socket: &mut dyn Socket, inputs: &mut Vec<Input>) {
+        if self.outbox.is_empty() && !self.security.wants_write() {
+            self.security.close(socket);
+        }
+        self.end(inputs);
     }
 
     fn fail(&mut self, error: frame::Error, inputs: &mut Vec<Input>) {

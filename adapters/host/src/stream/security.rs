@@ -105,6 +105,14 @@ impl Security {
         matches!(self, Self::Shakes(session) | Self::Tls(session) if session.wants_write())
     }
 
+    /// Tells the other end that nothing was cut off, if the socket takes that at once.
+    pub(super) fn close(&mut self, socket: &mut dyn Socket) {
+        if let Self::Tls(session) = self {
+            session.send_close_notify();
+            let _ = session.write_tls(socket);
+        }
+    }
+
     /// Writes once. Returns how many bytes of the frames were taken.
     pub(super) fn write(
         &mut self,
