@@ -1,13 +1,14 @@
 //! `quorate serve --http`: the group over HTTP, beside the node.
 
 use crate::log;
-use crate::threads::task;
+use crate::threads::{runtime, task};
 use crate::verdict::Failure;
 use quorate::id::GroupId;
 use quorate_host::clock::Pulse;
 use quorate_host::config::Config;
 use quorate_host::group::cluster::directory::DIRECTORY;
 use quorate_host::group::council::Monitor;
+use quorate_host::start::StartError;
 use quorate_host::storage::open_files::reserve_files;
 use quorate_host::tls::Identity;
 use quorate_http::{Gateway, Router, member_routes, serve_until};
@@ -116,13 +117,16 @@ impl ForMember {
 }
 
 fn listen(address: &str) -> Result<(Runtime, TcpListener), Failure> {
-    let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
-    let runtime = runtime.map_err(|error| Failure::Refused(error.to_string()))?;
+    let runtime = runtime(Builder::new_multi_thread().worker_threads(1).enable_all());
+    let runtime = quorate_tokio::__private::reserve_calls()
+        .and(runtime)
+        .map_err(|error| Failure::Refused(StartError::Threads(error).to_string()))?;
     let listener = runtime.block_on(TcpListener::bind(address)).map_err(|error| {
         Failure::Refused(format!(
             "cannot listen on {address} for HTTP: {error}; choose another address or port"
         ))
     })?;
+    quorate_host::__private::widen_backlog(&listener);
     Ok((runtime, listener))
 }
 

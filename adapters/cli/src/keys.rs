@@ -7,11 +7,12 @@ use crate::output::show;
 use crate::verdict::{Failure, Verdict};
 use authority::Authority;
 use quorate::id::{GroupId, NodeId};
+use quorate_host::__private::create_like;
 use quorate_host::tls::rustls::pki_types::ServerName;
 use quorate_host::tls::{Role, name_in};
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 /// Which certificates to make.
@@ -146,12 +147,14 @@ pub(crate) fn not_written(path: &Path, error: &dyn std::fmt::Display) -> Failure
     Failure::Refused(format!("cannot write {}: {error}", path.display()))
 }
 
-/// Writes a file that only its owner can read. A process that reads it meanwhile sees the whole old or the whole new one.
+const ALL_USERS: u32 = 0o007;
+
+/// Writes a private file. A process that reads it meanwhile sees the whole old or the whole new one.
 pub(crate) fn save(file: &Path, content: &[u8]) -> io::Result<()> {
     let temporary = file.with_extension("new");
-    let _ = fs::remove_file(&temporary);
-    let mut options = OpenOptions::new();
-    let mut new = options.write(true).create_new(true).mode(0o600).open(&temporary)?;
+    // A node that could read the former certificate must be able to read this one.
+    let former = fs::metadata(file).ok().filter(|it| it.mode() & ALL_USERS == 0);
+    let mut new = create_like(&temporary, former, 0o600)?;
     let saved = new.write_all(content).and_then(|()| new.sync_all());
     saved.and_then(|()| fs::rename(&temporary, file)).inspect_err(|_| {
         let _ = fs::remove_file(&temporary);

@@ -59,6 +59,18 @@ fn main() -> ExitCode {
         Ok(None) => return ExitCode::SUCCESS,
         Err(failure) => return conclude(Err(failure)),
     };
+    #[cfg(target_os = "linux")]
+    match line.command {
+        // These wait for children of their own.
+        Command::Lease(arguments::Lease::Run(_)) => {}
+        #[cfg(feature = "demos")]
+        Command::Demo(_) | Command::Torture(_) => {}
+        #[cfg(feature = "sim")]
+        Command::Sim(_) => {}
+        // Without a thread for it, the command still does its own work.
+        _ if std::process::id() == 1 => drop(signals::act_as_first_process()),
+        _ => {}
+    }
     match line.command {
         Command::Serve {
             config,

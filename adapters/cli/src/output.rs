@@ -102,7 +102,7 @@ impl Waiting {
         let (stop, stopped) = channel::<()>();
         let what = what.to_owned();
         let began = Instant::now();
-        let thread = thread::spawn(boxed(move || {
+        let thread = thread::Builder::new().spawn(boxed(move || {
             let mut pause = DELAY;
             let mut is_shown = false;
             while stopped.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
@@ -116,7 +116,7 @@ impl Waiting {
                 let _ = io::stderr().write_all(b"\r\x1b[K");
             }
         }));
-        Self { thread: Some((stop, thread)) }
+        Self { thread: thread.ok().map(|it| (stop, it)) }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::arguments::Runtime;
 use crate::signals::stop_signal;
-use crate::threads::task;
+use crate::threads::{self, task};
 use quorate_host::group::Stopped;
 use quorate_host::group::council::Monitor;
 use quorate_host::server::Builder;
@@ -40,7 +40,7 @@ pub(crate) fn run<S: Service, T>(
     };
     let mut tokio = runtime::Builder::new_multi_thread();
     if on == Runtime::Tokio {
-        let tokio = tokio.enable_all().build().map_err(StartError::Threads)?;
+        let tokio = threads::runtime(tokio.enable_all()).map_err(StartError::Threads)?;
         let node = tokio.block_on(quorate_tokio::Node::run(builder))?;
         let _beside = started(node.address(), node.monitor());
         let ended = tokio.block_on(async {
@@ -55,7 +55,8 @@ pub(crate) fn run<S: Service, T>(
         return Ok(ended);
     }
     // This runtime only waits for a signal, and for the limit.
-    let signals = tokio.worker_threads(1).enable_time().build().map_err(StartError::Threads)?;
+    let signals =
+        threads::runtime(tokio.worker_threads(1).enable_time()).map_err(StartError::Threads)?;
     let node = quorate_std::Node::run(builder)?;
     let (stop, end) = (node.stopper(), Arc::new(OnceLock::new()));
     let cause = Arc::clone(&end);

@@ -1,16 +1,18 @@
-//! The signals that end a node.
+//! The signals that end a node, and the duties of the first process of a container.
 
+use rustix::process::{WaitOptions, wait};
 use std::io;
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 use tokio::select;
 use tokio::sync::watch;
 
+/// Set once a node handles the signals.
+static STOPPED: Mutex<Option<watch::Receiver<bool>>> = Mutex::new(None);
+
 /// The future is ready once the process has got SIGTERM or SIGINT and has answered its HTTP requests. That may have been before this
 /// call, while a node ended that starts anew in the same process.
-#[cfg(unix)]
 pub(crate) fn stop_signal() -> io::Result<impl Future<Output = ()> + Send> {
-    static STOPPED: Mutex<Option<watch::Receiver<bool>>> = Mutex::new(None);
     let mut known = STOPPED.lock().unwrap_or_else(PoisonError::into_inner);
     let mut stopped = match &*known {
         Some(stopped) => stopped.clone(),
@@ -22,7 +24,6 @@ pub(crate) fn stop_signal() -> io::Result<impl Future<Output = ()> + Send> {
 }
 
 /// Installs the signal handlers, and starts the thread that waits for a signal.
-#[cfg(unix)]
 fn watch_signals() -> io::Result<watch::Receiver<bool>> {
     use tokio::signal::unix::{SignalKind, signal};
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
@@ -46,11 +47,25 @@ fn watch_signals() -> io::Result<watch::Receiver<bool>> {
     Ok(stopped)
 }
 
-/// The future is ready when the user presses Ctrl-C.
-#[cfg(not(unix))]
-pub(crate) fn stop_signal() -> io::Result<impl Future<Output = ()>> {
-    Ok(async {
-        let _ = tokio::signal::ctrl_c().await;
-        crate::http::finish().await;
-    })
+/// Reaps all children that have ended.
+pub(crate) fn reap_orphans() {
+    while let Ok(Some(_)) = wait(WaitOptions::NOHANG) {}
+}
+
+/// Process 1 inherits the orphans of its container, and gets only the signals that it handles. This is for commands that start no process.
+#[cfg(target_os = "linux")]
+pub(crate) fn act_as_first_process() -> io::Result<()> {
+    use signal_hook::consts::{SIGCHLD, SIGINT, SIGQUIT, SIGTERM};
+    let mut signals = signal_hook::iterator::Signals::new([SIGCHLD, SIGINT, SIGQUIT, SIGTERM])?;
+    let work = move || {
+        reap_orphans();
+        for signal in signals.forever() {
+            match signal {
+                SIGCHLD => reap_orphans(),
+                SIGINT | SIGTERM if STOPPED.lock().is_ok_and(|it| it.is_some()) => {}
+                _ => std::process::exit(128 + signal),
+            }
+        }
+    };
+    thread::Builder::new().name("init".to_owned()).spawn(crate::threads::boxed(work)).map(drop)
 }

@@ -10,6 +10,7 @@ pub(crate) use top::top;
 
 use crate::arguments::Group;
 use crate::output::{Waiting, plain, show, show_json, table};
+use crate::threads::at_once;
 use crate::verdict::{Failure, Verdict};
 use leading::{Claim, Leading};
 use others::Others;
@@ -21,7 +22,6 @@ use quorate_std::client::Failure as NoStatus;
 use rules::Rules;
 use serde::Serialize;
 use std::collections::BTreeMap;
-use std::thread;
 
 /// One node's row: its status, or why there is none; and what keeps the node from working, if it says so.
 struct Row {
@@ -174,14 +174,8 @@ fn ask(group: &Group, nodes: &[String]) -> Vec<Row> {
             figures,
         }
     };
-    thread::scope(|scope| {
-        let asked: Vec<_> =
-            nodes.iter().map(|address| (address, scope.spawn(move || ask(address)))).collect();
-        asked
-            .into_iter()
-            .map(|(address, thread)| thread.join().unwrap_or_else(|_| ask(address)))
-            .collect()
-    })
+    let rows = at_once(nodes.len(), |at| ask(&nodes[at]));
+    rows.into_iter().zip(nodes).map(|(row, address)| row.unwrap_or_else(|| ask(address))).collect()
 }
 
 /// The claim of a node that says that it leads.

@@ -131,6 +131,7 @@ pub mod __private {
     pub use crate::client::signed::batch::Batch;
     pub use crate::client::waiting::{COMMANDS, CommandWindow, time_left};
     pub use crate::config::kind::outline;
+    pub use crate::disk::access::create_like;
     pub use crate::group::cluster::anew::replica_in;
     pub use crate::group::running::{Prospect, check, named};
     pub use crate::server::builder::joining_through;
@@ -139,6 +140,7 @@ pub mod __private {
     pub use crate::service::canonical::Canonical;
     pub use crate::storage::unmerged::on_platform::merge_commands;
     pub use crate::wire::census::{Census, Condition, GroupHealth, Presence};
+    pub use crate::wire::socket::widen_backlog;
 
     /// Backups, restores and recoveries of every kind of node.
     pub mod recovery {

@@ -30,7 +30,7 @@ pub(crate) struct EventLoop {
     /// A thread that cannot step the server leaves its input here. The thread that steps the server checks this after each step.
     mailbox: Mutex<Option<Vec<Input>>>,
     waker: Waker,
-    workers: Arc<Workers>,
+    workers: Arc<Workers<Job>>,
     yielding: Yielding,
     clock: Clock,
 }
@@ -78,15 +78,18 @@ impl EventLoop {
         };
         let it = Arc::new_cyclic(|it: &Weak<Self>| {
             let it = it.clone();
-            let workers = Workers::new(Box::new(move |mut job| {
-                if job.may_grow()
-                    && let Some(it) = it.upgrade()
-                {
-                    it.extend(&mut job);
-                }
-                let result = job.run();
-                it.upgrade()?.bring(result)
-            }));
+            let workers = Workers::new(
+                usize::MAX,
+                Box::new(move |mut job: Job| {
+                    if job.may_grow()
+                        && let Some(it) = it.upgrade()
+                    {
+                        it.extend(&mut job);
+                    }
+                    let result = job.run();
+                    it.upgrade()?.bring(result)
+                }),
+            );
             Self {
                 running: Mutex::new(Some(running)),
                 mailbox: Mutex::new(Some(Vec::new())),

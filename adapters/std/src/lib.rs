@@ -112,4 +112,5 @@ pub use {
 #[doc(hidden)]
 pub mod __private {
     pub use crate::client::group::{handle, recovery::groups, service::probe};
+    pub use crate::workers::Workers;
 }

@@ -149,7 +149,7 @@ impl EventLoop {
             Output::Order(id, order) => drop(self.orders.get(&id).map(|it| it.send(order))),
             Output::Run(job) => {
                 let (mailbox, runs) = (self.mailbox(), self.jobs.subscribe());
-                JOBS.spawn(move || drop((mailbox.send(job.run()), runs)));
+                JOBS.run(move || drop((mailbox.send(job.run()), runs)));
             }
             Output::Connect(dial) => {
                 let address = dial.address();

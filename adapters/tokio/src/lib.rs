@@ -123,5 +123,6 @@ pub use {
 /// For the other crates of this repository. It may change with every version.
 #[doc(hidden)]
 pub mod __private {
-    pub use {crate::client::blocking::call, quorate_std::__private::probe};
+    pub use crate::client::blocking::{call, reserve_calls};
+    pub use quorate_std::__private::probe;
 }

@@ -1,6 +1,6 @@
 //! A running node of any kind.
 
-use crate::client::blocking::JOBS;
+use crate::client::blocking::{JOBS, reserve_threads};
 use crate::client::critical::CriticalHandle;
 use crate::client::handle::Handle;
 use crate::event_loop::EventLoop;
@@ -58,15 +58,16 @@ impl<S: Service> Node<S> {
     /// [`StartError`].
     pub async fn run(builder: Builder<S>) -> Result<Self, StartError> {
         let clock = Clock::default();
+        reserve_threads().map_err(StartError::Threads)?;
         let opening = JOBS.spawn(move || builder.open(clock.now()));
-        let (server, wanted) =
-            opening.await.map_err(|error| StartError::Threads(error.into()))??;
+        let (server, wanted) = opening.await.map_err(StartError::Threads)??;
         let (mut listeners, mut address) = (Vec::new(), None);
         for listener in wanted {
             let failed =
                 |error| StartError::Listen { address: listener.address().to_owned(), error };
             let socket = TcpListener::bind(listener.address()).await.map_err(failed)?;
             address = address.or(Some(socket.local_addr().map_err(failed)?));
+            quorate_host::__private::widen_backlog(&socket);
             listeners.push((listener, socket));
         }
         let contact = server.contact().clone();

@@ -4,6 +4,8 @@
 mod advice;
 mod certificates;
 mod clusters;
+#[cfg(target_os = "linux")]
+mod containers;
 mod copies;
 mod council;
 mod council_ending;

@@ -10,6 +10,8 @@
 //! - After a failed sync the content of the file is unknown, and the next sync may return `Ok` without having
 //!   written anything. So the caller must stop after the first failure.
 
+#[cfg(feature = "node")]
+pub(crate) mod access;
 pub(crate) mod checksum;
 pub mod folder;
 mod interface;

@@ -7,7 +7,7 @@ use super::transient::repeat;
 use super::{Disk, Error, ZEROS};
 use std::fs::{self, File, OpenOptions};
 use std::io;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 /// A folder of the operating system.
@@ -134,8 +134,19 @@ fn make_folder(path: &Path) -> Result<(), Error> {
         // A process that may not read the folder above did not create this one.
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
         // Sync even if the folder exists: the process that created it may have been killed before its sync.
-        above => above.and_then(|it| it.sync_all()).map_err(failed),
+        opened => match opened.and_then(|it| it.sync_all()) {
+            Err(error) if is_mounted_on_image(path, above, &error) => Ok(()),
+            synced => synced.map_err(failed),
+        },
     }
+}
+
+/// Whether the folder above is on another file system, which has no syncs, such as squashfs. No node has created a name there.
+fn is_mounted_on_image(path: &Path, above: &Path, error: &io::Error) -> bool {
+    use io::ErrorKind::{InvalidInput, ReadOnlyFilesystem, Unsupported};
+    let device = |it| fs::metadata(it).map(|it| it.dev());
+    matches!(error.kind(), InvalidInput | ReadOnlyFilesystem | Unsupported)
+        && matches!((device(path), device(above)), (Ok(own), Ok(other)) if own != other)
 }
 
 fn show(path: &Path) -> String {

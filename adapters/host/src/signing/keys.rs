@@ -157,7 +157,6 @@ impl Keys {
 
 fn for_the_owner() -> OpenOptions {
     let mut options = OpenOptions::new();
-    #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
     options
 }

@@ -305,7 +305,10 @@ impl fmt::Display for StartError {
             Self::Open(error) => error.fmt(f),
             Self::Hybrid(error) => error.fmt(f),
             Self::Listen(address, error) => write!(f, "cannot listen on {address}: {error}"),
-            Self::Threads(error) => write!(f, "cannot start a thread: {error}"),
+            Self::Threads(error) => write!(
+                f,
+                "cannot start a thread: {error}; raise the limit on the tasks of this user or container"
+            ),
         }
     }
 }

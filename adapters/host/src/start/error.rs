@@ -59,7 +59,10 @@ impl fmt::Display for StartError {
             Self::Listen { address, error } => {
                 write!(f, "cannot listen on {address}: {error}; choose another address or port")
             }
-            Self::Threads(error) => write!(f, "cannot start a thread: {error}"),
+            Self::Threads(error) => write!(
+                f,
+                "cannot start a thread: {error}; raise the limit on the tasks of this user or container"
+            ),
         }
     }
 }

@@ -205,10 +205,14 @@ impl Platform for Os {
     /// Only Linux has a priority for each thread. No thread may raise its own again, so the work gets a new one.
     #[cfg(target_os = "linux")]
     fn in_background<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
+        let mut work = Some(work);
         let ended = std::thread::scope(|scope| {
-            scope.spawn(|| (rustix::process::nice(19), work()).1).join()
+            let nicely = || (rustix::process::nice(19), work.take().map(|it| it())).1;
+            std::thread::Builder::new().spawn_scoped(scope, nicely).map_or(Ok(None), |it| it.join())
         });
-        ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        let done = ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        // At the limit of threads, this one does the work.
+        done.or_else(|| work.map(|it| it())).expect("one of the two threads has done the work")
     }
 
     fn lock(&self, folder: &Path) -> Result<Option<Lock>, String> {

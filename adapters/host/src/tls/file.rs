@@ -59,12 +59,6 @@ pub fn warn_if_shared(file: &Path) {
 }
 
 /// The permissions of a file's owner, its group and all others, in three octal digits.
-#[cfg(unix)]
 pub(crate) fn mode(metadata: &fs::Metadata) -> u32 {
     std::os::unix::fs::MetadataExt::mode(metadata) & 0o777
-}
-
-#[cfg(not(unix))]
-pub(crate) fn mode(_: &fs::Metadata) -> u32 {
-    0o600
 }

@@ -9,18 +9,23 @@ pub const SILENCE: Duration = Duration::from_secs(5);
 /// Makes the operating system close a connection once bytes sent on it were not acknowledged for [`SILENCE`]
 /// (the TCP user timeout). Otherwise TCP retransmits ever less often while the network is down, and the
 /// connection stays silent for minutes after the network is back. Two followers send each other nothing, so TCP
-/// itself asks whether the other end is there (keepalive). Does nothing on systems without these settings.
+/// itself asks whether the other end is there (keepalive). Only Linux has the user timeout.
 pub fn break_when_cut<'a, S>(stream: &'a S)
 where
     SockRef<'a>: From<&'a S>,
 {
     let stream = SockRef::from(stream);
+    let asks = TcpKeepalive::new().with_time(SILENCE);
+    #[cfg(any(target_os = "linux", target_os = "android", target_os = "macos"))]
+    let asks = asks.with_interval(Duration::from_secs(1));
+    // These fail only for sockets that are not TCP, which have no such settings.
+    let _ = stream.set_tcp_keepalive(&asks);
     #[cfg(any(target_os = "linux", target_os = "android"))]
-    // Fails only for sockets that are not TCP, which have no such setting.
-    let _ = stream.set_tcp_user_timeout(Some(SILENCE)).and_then(|()| {
-        let asks = TcpKeepalive::new().with_time(SILENCE).with_interval(Duration::from_secs(1));
-        stream.set_tcp_keepalive(&asks)
-    });
-    #[cfg(not(any(target_os = "linux", target_os = "android")))]
-    drop(stream);
+    let _ = stream.set_tcp_user_timeout(Some(SILENCE));
+}
+
+/// Lets all clients connect at once, as after a restart. Beyond the usual backlog of 128, each would wait a second for TCP to try again.
+pub fn widen_backlog(listener: &impl std::os::fd::AsFd) {
+    // If this fails, the socket goes on with the backlog that it has.
+    let _ = SockRef::from(listener).listen(1_024);
 }

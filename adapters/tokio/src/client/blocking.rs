@@ -1,33 +1,63 @@
 //! Threads for work that blocks. They are not those of the service's runtime, whose blocking tasks may occupy all of them.
 
 use quorate_host::client::session::Failure;
+use quorate_std::__private::Workers;
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs as _};
-use std::sync::OnceLock;
-use tokio::runtime::{Builder, Handle, Runtime};
-use tokio::task::JoinHandle;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Arc, OnceLock};
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
 
-/// For the jobs of nodes, and for the calls of clients. Each pool starts up to 512 threads, and ends those that are idle.
+/// For the jobs of nodes, and for the calls of clients.
 pub(crate) static JOBS: Pool = Pool(OnceLock::new());
 static CALLS: Pool = Pool(OnceLock::new());
+/// The most threads of each pool.
+const THREADS: usize = 512;
 
-/// A runtime that runs no task, and has no sockets and timers.
-pub(crate) struct Pool(OnceLock<Option<Runtime>>);
+type Work = Box<dyn FnOnce() + Send>;
+
+/// Unlike tokio's pool, it keeps some threads, and does not panic if it can start none.
+pub(crate) struct Pool(OnceLock<Arc<Workers<Work>>>);
+
+/// Starts the threads with which a node goes on if the process can start no more.
+pub(crate) fn reserve_threads() -> io::Result<()> {
+    JOBS.workers().start().and_then(|()| reserve_calls())
+}
+
+/// The same for [`call`] alone.
+pub fn reserve_calls() -> io::Result<()> {
+    CALLS.workers().start()
+}
 
 impl Pool {
-    /// As `spawn_blocking`. For `work` the caller's runtime is the current one, because a database may use it.
-    pub(crate) fn spawn<T: Send + 'static>(
+    fn workers(&self) -> &Arc<Workers<Work>> {
+        let run = |work: Work| {
+            let _ = catch_unwind(AssertUnwindSafe(work));
+            None
+        };
+        self.0.get_or_init(|| Workers::new(THREADS, Box::new(run)))
+    }
+
+    /// Starts `work`. For it the caller's runtime is the current one, because a database may use that.
+    pub(crate) fn run(&self, work: impl FnOnce() + Send + 'static) {
+        let current = Handle::current();
+        self.workers().run(Box::new(move || {
+            let _inside = current.enter();
+            work();
+        }));
+    }
+
+    /// The same, and waits for the result.
+    pub(crate) async fn spawn<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
-    ) -> JoinHandle<T> {
-        let own = self
-            .0
-            .get_or_init(|| Builder::new_current_thread().thread_name("quorate").build().ok());
-        let current = Handle::current();
-        own.as_ref().map_or(&current, Runtime::handle).clone().spawn_blocking(move || {
-            let _inside = current.enter();
-            work()
-        })
+    ) -> io::Result<T> {
+        let (done, result) = oneshot::channel();
+        self.run(move || drop(done.send(work())));
+        result
+            .await
+            .map_err(|_| io::Error::other("a thread has panicked, or the process may start none"))
     }
 }
 

@@ -18,7 +18,6 @@ use quorate_host::service::application::{Application, Hosted};
 use quorate_host::start::StartError;
 use quorate_host::wire::protocol::Member;
 use tokio::select;
-use tokio::task::JoinError;
 use tokio::time::{Instant, sleep};
 
 impl<A: Application> Group<A> {
@@ -131,7 +130,7 @@ impl<A: Application> Node<Hosted<A>> {
         member: &str,
         build: impl FnOnce(ServerConfig) -> Builder<Hosted<A>> + Send + 'static,
     ) -> Result<Self, StartError> {
-        let (member, ended) = (member.to_owned(), |it: JoinError| StartError::Threads(it.into()));
+        let (member, ended) = (member.to_owned(), StartError::Threads);
         let preparing = JOBS.spawn(move || Builder::join_with(config, &member, build));
         let (builder, applicant) = preparing.await.map_err(ended)??;
         if let Some(it) = applicant {

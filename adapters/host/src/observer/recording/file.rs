@@ -154,6 +154,7 @@ fn open(path: &Path) -> io::Result<File> {
             let mut aside = path.as_os_str().to_owned();
             aside.push(".old");
             std::fs::rename(path, aside)?;
+            return crate::disk::access::create_like(path, Some(found), 0o666);
         }
         Ok(_) => return Err(io::Error::other("the path exists and is not a file")),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}

@@ -1,6 +1,7 @@
 //! A folder with the backups of a cluster: a file for each group, and the [inventory](Inventory).
 
 use super::Error;
+use crate::disk::access::create_like;
 use crate::sorted::SortedMap;
 use crate::start::anew::Remains;
 use crate::storage::backup::Backup;
@@ -76,10 +77,12 @@ pub(super) fn replace(
             path.display()
         )));
     }
+    let path = &fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     let mut part = path.as_os_str().to_owned();
     part.push(".part");
     let folder = path.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let mut file = File::create(&part).map_err(not_written(path))?;
+    let mut file =
+        create_like(part.as_ref(), fs::metadata(path).ok(), 0o666).map_err(not_written(path))?;
     let written = write(&mut file).and_then(|()| {
         let moved = file.sync_all().and_then(|()| fs::rename(&part, path));
         moved.and_then(|()| File::open(folder)?.sync_all()).map_err(not_written(path))

@@ -14,6 +14,7 @@
 //! The state follows the last line. It begins with the position and the time of the last entry that it covers. The
 //! checksum is the CRC-32C of the lines before it and of the state.
 
+use crate::disk::access::create_like;
 use crate::disk::checksum::{crc32c, crc32c_append};
 use crate::service::Service;
 use quorate::codec::Codec;
@@ -214,7 +215,7 @@ impl Backup {
     }
 
     /// Writes the file. An existing file of this name is replaced only once the new one is on the disk. A pipe or a device is
-    /// written to, and a link is followed.
+    /// written to, and a link is followed. The new file has the mode of the former one, and its owner if this user may give it away.
     ///
     /// # Errors
     /// The operating system's error. Then an existing file is unchanged.
@@ -226,7 +227,8 @@ impl Backup {
         let mut name = path.file_name().unwrap_or_default().to_owned();
         name.push(".part");
         let part = path.with_file_name(name);
-        let written = File::create(&part).and_then(|file| self.write_to(&file));
+        let written = create_like(&part, fs::metadata(path).ok(), 0o666)
+            .and_then(|file| self.write_to(&file));
         let saved = written.and_then(|()| fs::rename(&part, path));
         if saved.is_err() {
             let _ = fs::remove_file(&part);

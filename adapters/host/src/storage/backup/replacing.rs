@@ -8,10 +8,11 @@
 //! Files that are not a node's own stay where they are.
 
 use super::Error;
+use crate::disk::access::{create_folder, hand_over};
 use crate::disk::folder::{self, ARRIVING, IDENTITY, LOCK, NEXT, OWN};
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::{MetadataExt as _, chown};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 const TEMPORARY: &str = "next.tmp";
@@ -24,17 +25,17 @@ pub(crate) fn replace(
     data: &Path,
     write: impl FnOnce(&Path) -> Result<(), Error>,
 ) -> Result<Option<PathBuf>, Error> {
-    fs::create_dir_all(data).map_err(|error| failed(data, error))?;
+    create_folder(data).map_err(|error| failed(data, error))?;
     let _lock = folder::lock(data, &data.display().to_string())?;
     check_place(data)?;
     let lock = data.join(LOCK);
-    give_to_owner_of(data, &lock).map_err(|error| failed(&lock, error))?;
+    hand_over(data, &lock).map_err(|error| failed(&lock, error))?;
     let (temporary, next) = (data.join(TEMPORARY), data.join(NEXT));
     if temporary.exists() {
         fs::remove_dir_all(&temporary).map_err(|error| failed(&temporary, error))?;
     }
     write(&temporary)?;
-    let moved = give_to_owner_of(data, &temporary)
+    let moved = hand_over(data, &temporary)
         .and_then(|()| fs::rename(&temporary, &next))
         .and_then(|()| sync(data));
     moved.map_err(|error| failed(&next, error))?;
@@ -82,20 +83,6 @@ fn check_place(data: &Path) -> Result<(), Error> {
         fs::symlink_metadata(path).is_ok_and(|it| it.is_symlink() || it.dev() != device)
     };
     parts.into_iter().find(is_elsewhere).map_or(Ok(()), |path| Err(Error::Elsewhere { path }))
-}
-
-/// Gives new files to the owner of the data folder, because a node often runs as another user than its operator.
-fn give_to_owner_of(data: &Path, new: &Path) -> io::Result<()> {
-    let (owner, present) = (fs::metadata(data)?, fs::metadata(new)?);
-    if (owner.uid(), owner.gid()) != (present.uid(), present.gid()) {
-        chown(new, Some(owner.uid()), Some(owner.gid()))?;
-    }
-    if present.is_dir() {
-        for entry in fs::read_dir(new)? {
-            give_to_owner_of(data, &entry?.path())?;
-        }
-    }
-    Ok(())
 }
 
 /// Moves the files and subfolders of a node from one folder to another: `identity` first or last. Returns whether there were
