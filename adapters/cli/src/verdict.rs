@@ -29,6 +29,8 @@ pub(crate) enum Failure {
     Usage(String),
     /// There was no answer in time: exit code 3.
     NoAnswer(String),
+    /// `lease run --no-wait` has found the lease held: exit code 69, `EX_UNAVAILABLE` of `sysexits.h`.
+    Held(String),
     /// The node has ended, and its log says why: exit code 1.
     Logged,
     /// Nodes answered, but none of them leads. The result says so, and no error message does: exit code 4.
@@ -48,6 +50,7 @@ impl Failure {
             Self::Usage(_) => 2,
             Self::NoAnswer(_) => 3,
             Self::NoLeader => 4,
+            Self::Held(_) => 69,
         }
     }
 
@@ -55,6 +58,7 @@ impl Failure {
     fn tell(&self) {
         let (error, message) = match (self, ADVICE.get()) {
             (Self::Refused(line), _) => ("refused", line.clone()),
+            (Self::Held(line), _) => ("held", line.clone()),
             (Self::Usage(line), _) => ("usage", line.clone()),
             (Self::NoAnswer(line), None) => ("no_answer", line.clone()),
             (Self::NoAnswer(line), Some(advice)) => ("no_answer", format!("{line}; {advice}")),
@@ -72,7 +76,9 @@ impl Failure {
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Refused(line) | Self::Usage(line) | Self::NoAnswer(line) => f.write_str(line),
+            Self::Refused(line) | Self::Usage(line) | Self::NoAnswer(line) | Self::Held(line) => {
+                f.write_str(line)
+            }
             Self::NoLeader | Self::OutputClosed | Self::Logged => Ok(()),
         }
     }

@@ -19,9 +19,14 @@ Environment of the command:
 
 Exit code:
   that of the command, or 128 plus the number of the signal that ended it
+  69        with --no-wait: the lease is held, and the command was not started
   75        the lease was lost, and the command was ended
   126, 127  the command cannot be run, or was not found
   1, 2, 3   as for other commands, if the lease was not acquired";
+
+fn wait(text: &str) -> Result<Duration, String> {
+    duration(text).map_err(|advice| format!("{advice}; to try once, give --no-wait"))
+}
 
 /// The arguments of `quorate lease run`.
 #[derive(Args, Debug)]
@@ -39,8 +44,11 @@ pub(crate) struct Job {
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub(crate) grace: Option<Duration>,
     /// Give up if the lease was not acquired within this time [default: wait without a limit].
-    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    #[arg(long, value_name = "DURATION", value_parser = wait)]
     pub(crate) wait: Option<Duration>,
+    /// Try once, and exit with 69 if the lease is held.
+    #[arg(long, conflicts_with = "wait")]
+    pub(crate) no_wait: bool,
     /// How much the clock of this computer may lose, in parts per million. `chrony` slows the clock by up to 83333, unless it is
     /// configured otherwise.
     #[arg(long, value_name = "PPM", default_value = "1000", value_parser = drift)]

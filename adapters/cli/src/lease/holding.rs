@@ -141,7 +141,7 @@ pub(super) struct Acquisition {
     pub(super) is_unique: bool,
     pub(super) duration: Duration,
     pub(super) config: holder::Config,
-    /// How long to wait for the lease. None for one attempt.
+    /// How long to wait for the lease. None for one attempt. Zero for one that can fail with [`Failure::Held`].
     pub(super) wait: Option<Duration>,
     pub(super) group: LeaseGroup,
 }
@@ -190,6 +190,9 @@ impl Acquisition {
             let (failure, is_slow) = match attempts.make() {
                 Ok(held) => return Ok(held),
                 Err(Missed::ForGood(failure)) => return Err(failure),
+                Err(Missed::Taken(failure)) if self.wait == Some(Duration::ZERO) => {
+                    return Err(Failure::Held(failure.to_string()));
+                }
                 Err(Missed::Taken(failure)) => (failure, false),
                 Err(Missed::Slow(failure)) => (failure, true),
             };

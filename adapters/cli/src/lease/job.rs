@@ -22,6 +22,7 @@ use super::holding::{Acquisition, Held, Stop};
 use crate::arguments::Job;
 use crate::names::Given;
 use crate::output::{Waiting, tell};
+use crate::signals::reap_orphans;
 use crate::threads::boxed;
 use crate::verdict::{Failure, Verdict};
 use keeper::News;
@@ -30,7 +31,7 @@ use processes::{Processes, SIGNALLED, Sent, has_terminal, on_signals, this_progr
 use quorate::lease::holder;
 use quorate::time::Span;
 use quorate_host::clock::{random, uptime};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal};
 use std::cell::Cell;
 use std::ffi::OsString;
 use std::os::fd::OwnedFd;
@@ -61,18 +62,20 @@ enum Event {
 enum End {
     /// With this exit code.
     Code(i32),
+    /// The same, and the guardian has ended processes that the command had left.
+    Cut(i32),
     /// The lease was lost, for this reason.
     Lost(String),
 }
 
 /// Runs the job, and ends this process with its exit code. Returns only if the command was not started.
 pub(super) fn run(job: Job) -> Verdict {
-    let Job { scope, holder, duration, grace, wait, clock_drift, group, command } = job;
+    let Job { scope, holder, duration, grace, wait, no_wait, clock_drift, group, command } = job;
     let is_unique = holder.is_none();
     let holder = holder.map_or_else(this_process, Ok)?;
     let config = holder::Config::default().with_drift(clock_drift);
     Timing::check(Span::from(duration), config, grace)?;
-    let wait = Some(wait.unwrap_or(Duration::MAX));
+    let wait = Some(wait.unwrap_or(if no_wait { Duration::ZERO } else { Duration::MAX }));
     let wanted = Arc::new(Acquisition { scope, holder, is_unique, duration, config, wait, group });
 
     let (sender, events) = sync_channel(EVENTS);
@@ -100,6 +103,7 @@ pub(super) fn run(job: Job) -> Verdict {
         Err(signal) => Ok(End::Code(SIGNALLED + signal.as_raw())),
     };
     // No process of the command is left here.
+    let is_cut = matches!(end, Ok(End::Cut(_)));
     let code = match end {
         Ok(End::Lost(why)) => {
             let line = format!("the lease of {scope} is lost, and the command was ended: {why}");
@@ -110,12 +114,20 @@ pub(super) fn run(job: Job) -> Verdict {
             drop(telling.map(JoinHandle::join));
             process::exit(LOST)
         }
-        Ok(End::Code(code)) => Ok(code),
+        Ok(End::Code(code) | End::Cut(code)) => Ok(code),
         Err(failure) => Err(failure),
     };
     let (released, is_interrupted) = (runner.release(), runner.is_interrupted.get());
-    if let Err(why) = released {
+    // From here on a signal ends the process, which must not change the exit code unless a message blocks.
+    if is_cut || released.is_err() {
         drop(runner);
+    }
+    if is_cut {
+        tell(
+            "the command has left processes behind, and they were ended; if they are to finish, let the command wait for them",
+        );
+    }
+    if let Err(why) = released {
         tell(&format!("the lease of {scope} may be left to run out: {why}"));
     }
     exit(code?, is_interrupted)
@@ -171,6 +183,7 @@ impl Runner {
     fn await_lease(&self) -> Result<Result<Held, Signal>, Failure> {
         let _waiting = Waiting::show("waiting for the lease");
         loop {
+            reap_orphans();
             match self.next(Duration::MAX) {
                 Some(Event::Keeper(News::Held(held))) => return Ok(Ok(held)),
                 Some(Event::Keeper(News::NotAcquired(failure))) => return Err(failure),
@@ -187,17 +200,17 @@ impl Runner {
         let mut processes = Processes::adopt()?;
         let mut deadlines = Timing::of(held, self.grace).deadlines();
         let (mut guardian, link) = self.start_guardian(held, command)?;
-        let order = |order: Order| {
-            // A guardian that gets no order ends the command, and one that has ended is noticed below.
-            let _ = link.send(&order);
-            let _ = kill_process(Pid::from_child(&guardian), Signal::CONT);
-        };
+        processes.guardian = Some(Pid::from_child(&guardian));
+        // A guardian that gets no order ends the command, and one that has ended is noticed below.
+        let order = |order: Order| drop(link.send(&order));
         order(Order::Deadlines(deadlines));
         let (mut outcome, mut trouble, mut gets_keys) = (None, None, false);
         loop {
+            // Process 1 inherits the orphans of its container.
+            processes.reap();
             if uptime() >= deadlines.kill {
                 // The guardian should have ended by now, so it may be paused.
-                let _ = kill_process(Pid::from_child(&guardian), Signal::KILL);
+                processes.signal_guardian(Signal::KILL);
             }
             match self.next(deadlines.kill) {
                 Some(Event::Keeper(News::Held(held))) => {
@@ -209,10 +222,7 @@ impl Runner {
                     trouble = Some(failure);
                     order(Order::End);
                 }
-                Some(Event::Signal(sent)) if !sent.is_for_command() => {
-                    // Something may have paused the guardian.
-                    let _ = kill_process(Pid::from_child(&guardian), Signal::CONT);
-                }
+                Some(Event::Signal(sent)) if !sent.is_for_command() => {}
                 Some(Event::Signal(sent)) if sent.is_key && gets_keys => {
                     order(Order::Key(sent.signal.as_raw()));
                 }
@@ -223,8 +233,10 @@ impl Runner {
                 }
                 Some(Event::Guardian(Some(report))) => outcome = Some(report),
                 Some(Event::Guardian(None)) => break,
-                _ => {}
+                _ => continue,
             }
+            // Something may have paused the guardian.
+            processes.signal_guardian(Signal::CONT);
         }
         // A guardian reports an outcome only when no process of the command is left.
         if outcome.is_none() {
@@ -233,7 +245,9 @@ impl Runner {
             let _ = guardian.wait();
         }
         Ok(End::Lost(match (outcome, trouble) {
-            (Some(Report::Ended(code)), _) => return Ok(End::Code(code)),
+            (Some(Report::Ended { code, has_left_processes }), _) => {
+                return Ok(if has_left_processes { End::Cut(code) } else { End::Code(code) });
+            }
             (Some(Report::Failed(error)), _) => return Err(io::Error::other(error)),
             (_, Some(failure)) => format!("it could not be renewed: {failure}"),
             (None, None) if uptime() < deadlines.terminate => {

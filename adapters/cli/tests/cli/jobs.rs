@@ -72,13 +72,19 @@ fn a_command_gets_its_lease_and_its_input_and_gives_its_exit_code() {
     assert!(group.ask("lease get db").done().contains(&format!(" with token {token} for ")));
     let line = Ran::of(&mut run(&group, "db --wait 300ms", "echo ran")).failed(1);
     assert!(line.starts_with("db is held by "), "{line}");
+    assert!(
+        Ran::of(&mut run(&group, "db --no-wait", "echo ran"))
+            .failed(69)
+            .starts_with("db is held by ")
+    );
+    assert!(Ran::of(&mut run(&group, "db --wait 0s", "echo ran")).failed(2).contains("--no-wait"));
     assert!(group.ask("lease watch --for-events 2").done().contains("renewed"));
     job.runner.stdin.take().unwrap().write_all(b"7\n").unwrap();
     let ran = job.end();
     assert_eq!((ran.code, ran.err.as_str()), (Some(7), ""));
     assert_eq!(group.ask("lease list").done(), "0 leases\n");
 
-    assert_eq!(Ran::of(&mut run(&group, "db", "kill -9 $$")).code, Some(137));
+    assert_eq!(Ran::of(&mut run(&group, "db --no-wait", "kill -9 $$")).code, Some(137));
     for (program, code) in [("no-such-program", 127), ("/dev/null", 126)] {
         let ran = quorate(&format!("lease run db --nodes {} -- {program}", group.address(1)));
         assert!(ran.failed(code).starts_with(&format!("cannot run {program}: ")));
@@ -102,6 +108,35 @@ fn signals_are_forwarded_and_the_lease_is_released_after_the_last_process() {
     let job = Running::start(&mut run(&group, "db", script));
     signal(job.runner.id(), Signal::USR1);
     assert_eq!(job.end().code, Some(9));
+}
+
+#[test]
+fn a_worker_behind_a_shell_may_shut_down_while_the_lease_is_safe() {
+    let group = Group::start(1, "std");
+    let start = |options, seconds: u32| {
+        let worker = format!(
+            "finish() {{ trap \"\" TERM; sleep {seconds}; echo finished; exit; }}
+            trap finish TERM; echo $QUORATE_TOKEN $PPID; while :; do sleep 0.05; done"
+        );
+        let job =
+            Running::start(&mut run(&group, options, &format!("sh -c '{worker}' 2>&-; echo late")));
+        signal(job.runner.id(), Signal::TERM);
+        await_some("the shell's end", || (!runs(job.number(1))).then_some(()));
+        job
+    };
+    let (safe, lost) =
+        (start("one --for 1h --grace 50ms", 1), start("two --for 5s --grace 50ms", 200));
+    group.ask(&format!("lease release two --token {}", lost.number(0)));
+    let ran = safe.end();
+    assert_eq!((ran.code, &*ran.out, &*ran.err), (Some(143), "finished\n", ""));
+    lost.end().failed(75);
+}
+
+#[test]
+fn leftover_processes_are_not_ended_in_silence() {
+    let group = Group::start(1, "std");
+    let line = Ran::of(&mut run(&group, "db --grace 50ms", "sleep 200 &")).failed(0);
+    assert!(line.contains("left processes behind"), "{line}");
 }
 
 #[test]

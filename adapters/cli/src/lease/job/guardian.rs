@@ -15,11 +15,14 @@ use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt as _;
 use std::process::{self, Command};
 use std::sync::mpsc::{Receiver, sync_channel};
+use std::time::Duration;
 
 /// The exit code of shells for a command that cannot be run.
 const CANNOT_RUN: i32 = 126;
 /// The exit code of shells for a command that was not found.
 const NOT_FOUND: i32 = 127;
+/// How long the processes that a command leaves have to end by themselves, such as the writer of `tee >(gzip >file)`.
+const LINGER: Duration = Duration::from_secs(1);
 
 /// `quorate lease guardian`.
 pub(crate) fn guard(command: &[OsString]) -> Verdict {
@@ -67,21 +70,34 @@ fn start(input: OwnedFd, command: &[OsString]) -> io::Result<Pid> {
     Ok(id)
 }
 
-/// Follows the runner's orders until the command has ended or must end.
+/// Follows the runner's orders until the job has ended or must end.
 fn watch(
     processes: &mut Processes,
     orders: &Receiver<Option<Order>>,
     alarm: &mut Alarm,
     mut deadlines: Deadlines,
 ) -> (Report, Deadlines) {
+    let (mut ended, mut outcome) = (None, Report::Lost);
     loop {
-        let code = processes.reap();
-        // The clock is read second: a command counts as finished only if it was seen to end in time.
+        let linger = LINGER.min(deadlines.kill.saturating_sub(deadlines.terminate));
+        ended = processes.reap().map(|code| (code, uptime() + linger)).or(ended);
+        let shuts_down = processes.shut_down(ended.map(|it| it.0));
+        let are_gone = ended.is_some() && processes.are_gone();
+        // The clock is read last: a job counts as finished only if it was seen to end in time.
         if uptime() >= deadlines.terminate {
-            return (Report::Lost, deadlines);
+            return (outcome, deadlines);
         }
-        if let Some(code) = code {
-            return (Report::Ended(code), deadlines);
+        match &mut ended {
+            Some((_, until)) if shuts_down && !are_gone => {
+                (*until, outcome) = (uptime() + linger, Report::Lost)
+            }
+            Some((code, until)) => {
+                outcome = Report::Ended { code: *code, has_left_processes: !are_gone };
+                if are_gone || uptime() >= *until {
+                    return (outcome, deadlines);
+                }
+            }
+            None => {}
         }
         match wait_until(orders, deadlines.terminate).flatten() {
             Some(Order::Deadlines(later)) => {
@@ -90,7 +106,7 @@ fn watch(
             }
             Some(Order::Signal(number)) => processes.forward(number),
             Some(Order::Key(number)) => processes.forward_key(number),
-            Some(Order::End) => return (Report::Lost, deadlines),
+            Some(Order::End) => return (outcome, deadlines),
             None => {}
         }
     }

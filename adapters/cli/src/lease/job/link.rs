@@ -36,7 +36,7 @@ pub(super) enum Report {
     /// The command runs, with this process id.
     Started(i32),
     /// The command has ended with this exit code while the lease was held.
-    Ended(i32),
+    Ended { code: i32, has_left_processes: bool },
     /// The guardian has ended the command.
     Lost,
     /// The guardian could not start the command.

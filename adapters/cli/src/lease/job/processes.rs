@@ -8,7 +8,7 @@ use super::timing::SHORT_TICK;
 use crate::threads::boxed;
 use quorate_host::sorted::SortedSet;
 use rustix::process::{
-    Pid, Signal, WaitOptions, getpgid, getpid, kill_process, kill_process_group,
+    Pid, Signal, WaitOptions, getpgid, getpid, kill_process, kill_process_group, test_kill_process,
     test_kill_process_group, wait,
 };
 use signal_hook::iterator::SignalsInfo;
@@ -69,12 +69,25 @@ pub(super) fn on_signals(hear: impl Fn(Sent) + Send + 'static) -> io::Result<()>
     thread::Builder::new().name("signals".to_owned()).spawn(boxed(work)).map(drop)
 }
 
-/// Whether Linux says that this process ignores SIGHUP. The command inherits that only if the signal is not caught.
+/// Whether this process ignores SIGHUP. The command inherits that only if the signal is not caught.
 fn is_under_nohup() -> bool {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let ignored = ignored.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok());
-    ignored.is_some_and(|mask| mask & 1 << (Signal::HUP.as_raw() - 1) != 0)
+    ignores("self", Signal::HUP).unwrap_or_else(|| {
+        Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).status().is_ok_and(|it| it.success())
+    })
+}
+
+/// Whether a process ignores a signal. Only Linux says that.
+fn ignores(process: &str, signal: Signal) -> Option<bool> {
+    let mask = u128::from_str_radix(&status_of(process, "SigIgn:")?, 16).ok()?;
+    Some(mask & 1 << (signal.as_raw() - 1) != 0)
+}
+
+/// A line of a process's status in `/proc`.
+fn status_of(process: &str, key: &str) -> Option<String> {
+    let status = fs::read(format!("/proc/{process}/status")).ok()?;
+    String::from_utf8_lossy(&status)
+        .lines()
+        .find_map(|it| Some(it.strip_prefix(key)?.trim().to_owned()))
 }
 
 /// The processes of the command, as the runner or the guardian sees them.
@@ -85,6 +98,12 @@ pub(super) struct Processes {
     group: Option<Pid>,
     /// The children that this process had before, such as those of a shell's `> >(tee log)`.
     strangers: SortedSet<i32>,
+    /// The processes that were asked to end by a signal which they do not ignore, and whether only a key has asked.
+    asked: Vec<(Process, bool)>,
+    /// The process group in which this process has begun. The terminal sends its keys there.
+    first_group: Option<i32>,
+    /// The runner's child, until it is reaped.
+    pub(super) guardian: Option<Pid>,
 }
 
 impl Processes {
@@ -92,7 +111,14 @@ impl Processes {
     pub(super) fn adopt() -> io::Result<Self> {
         #[cfg(target_os = "linux")]
         rustix::process::set_child_subreaper(Some(getpid()))?;
-        let mut processes = Self { command: None, group: None, strangers: SortedSet::new() };
+        let mut processes = Self {
+            command: None,
+            group: None,
+            strangers: SortedSet::new(),
+            asked: Vec::new(),
+            first_group: own_group(),
+            guardian: None,
+        };
         if processes.reap_children().1 {
             processes.strangers = processes.descendants().iter().map(|it| it.id).collect();
         }
@@ -113,21 +139,52 @@ impl Processes {
     }
 
     /// Forwards a signal that the runner has got.
-    pub(super) fn forward(&self, number: i32) {
+    pub(super) fn forward(&mut self, number: i32) {
         match (Signal::from_named_raw(number), self.command) {
-            (Some(signal), _) if ENDING.contains(&signal) => self.ask_to_end(signal),
+            (Some(signal), _) if ENDING.contains(&signal) => {
+                self.note_asked(signal, None);
+                self.ask_to_end(signal);
+            }
             (Some(signal), Some(command)) => drop(kill_process(command, signal)),
             _ => {}
         }
     }
 
     /// Forwards the signal of a key if the command has missed it, because it has made a process group of its own, as `timeout` does.
-    pub(super) fn forward_key(&self, number: i32) {
+    pub(super) fn forward_key(&mut self, number: i32) {
         let group = self.command.filter(|it| getpgid(Some(*it)) == Ok(*it));
-        if let Some((group, signal)) = group.zip(Signal::from_named_raw(number)) {
+        let Some(signal) = Signal::from_named_raw(number) else { return };
+        if let Some(reached) = group.map(Pid::as_raw_pid).or(self.first_group) {
+            self.note_asked(signal, Some(reached));
+        }
+        if let Some(group) = group {
             let _ = kill_process_group(group, signal);
             let _ = kill_process_group(group, Signal::CONT);
         }
+    }
+
+    /// Notes the processes that a signal asks to end. That of a key reaches only one process group.
+    fn note_asked(&mut self, signal: Signal, by_key: Option<i32>) {
+        for process in self.descendants() {
+            let is_key = by_key.is_some();
+            if by_key.is_none_or(|group| group == process.group)
+                && ignores(&process.listed.to_string(), signal) != Some(true)
+                && !self.asked.contains(&(process, is_key))
+            {
+                self.asked.push((process, is_key));
+            }
+        }
+    }
+
+    /// Whether processes still run that were asked to end. A command can take Ctrl-C as input, so that counts only if its exit code is
+    /// that of a signal. Call this often, because another process can get the id of one that has ended.
+    pub(super) fn shut_down(&mut self, code: Option<i32>) -> bool {
+        self.asked.retain(|it| it.0.runs());
+        self.asked.iter().any(|(_, is_key)| !is_key || code > Some(SIGNALLED))
+    }
+
+    pub(super) fn signal_guardian(&self, signal: Signal) {
+        let _ = self.guardian.map(|it| kill_process(it, signal));
     }
 
     /// Sends a signal to each process, and continues those that are paused, because only then can they handle it.
@@ -190,6 +247,7 @@ impl Processes {
                         .exit_status()
                         .or(status.terminating_signal().map(|it| SIGNALLED + it));
                 }
+                Ok(Some((id, _))) if Some(id) == self.guardian => self.guardian = None,
                 Ok(Some((id, _))) => drop(self.strangers.remove(&id.as_raw_pid())),
                 left => return (code, left.err() != Some(rustix::io::Errno::CHILD)),
             }
@@ -218,8 +276,11 @@ fn below(mut parents: SortedSet<i32>, mut rest: Vec<Process>) -> Vec<Process> {
 }
 
 /// A row of the system's table of processes.
+#[derive(Clone, Copy, PartialEq)]
 struct Process {
     id: i32,
+    /// Its id in `/proc`, which may be that of an outer namespace.
+    listed: i32,
     parent: i32,
     group: i32,
 }
@@ -227,7 +288,22 @@ struct Process {
 impl Process {
     fn parse<'a>(mut numbers: impl Iterator<Item = &'a str>) -> Option<Self> {
         let mut next = || numbers.next()?.parse().ok();
-        Some(Self { id: next()?, parent: next()?, group: next()? })
+        let id = next()?;
+        Some(Self { id, listed: id, parent: next()?, group: next()? })
+    }
+
+    fn runs(&self) -> bool {
+        Pid::from_raw(self.id).is_some_and(|it| test_kill_process(it).is_ok())
+            && !status_of(&self.listed.to_string(), "State:").is_some_and(|it| it.starts_with('Z'))
+    }
+}
+
+/// Unlike `getpgrp`, this may say zero: for a group whose leader is outside the container.
+fn own_group() -> Option<i32> {
+    if cfg!(target_os = "linux") {
+        ids_by_namespace("self", "NSpgid:").pop()
+    } else {
+        getpgid(None).ok().map(Pid::as_raw_pid)
     }
 }
 
@@ -249,16 +325,14 @@ fn listed_in_proc() -> Vec<Process> {
     let inner = |id: i32, kind| ids_by_namespace(&id.to_string(), kind).get(own.len() - 1).copied();
     let translated = |Process { id, parent, .. }| {
         let (parent, group) = (inner(parent, "NSpid:")?, inner(id, "NSpgid:")?);
-        Some(Process { id: inner(id, "NSpid:")?, parent, group })
+        Some(Process { id: inner(id, "NSpid:")?, listed: id, parent, group })
     };
     below(SortedSet::from([outermost]), all).into_iter().filter_map(translated).collect()
 }
 
 /// An id of a process in each namespace, from that of `/proc` to its own.
 fn ids_by_namespace(process: &str, kind: &str) -> Vec<i32> {
-    let status = fs::read(format!("/proc/{process}/status")).unwrap_or_default();
-    let status = String::from_utf8_lossy(&status);
-    let ids = status.lines().find_map(|line| line.strip_prefix(kind)).unwrap_or_default();
+    let ids = status_of(process, kind).unwrap_or_default();
     ids.split_whitespace().filter_map(|it| it.parse().ok()).collect()
 }
 
