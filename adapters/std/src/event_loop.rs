@@ -80,6 +80,7 @@ impl EventLoop {
             let it = it.clone();
             let workers = Workers::new(
                 usize::MAX,
+                Duration::MAX,
                 Box::new(move |mut job: Job| {
                     if job.may_grow()
                         && let Some(it) = it.upgrade()

@@ -8,8 +8,6 @@ use std::time::Duration;
 
 /// How many threads there are from the start. With these a node goes on if the process can start no more.
 const FIRST: usize = 4;
-/// After this time without a job, a further thread ends.
-const IDLE: Duration = Duration::from_secs(10);
 
 /// What a thread does with a job. It may return the next one.
 type Work<Job> = Box<dyn Fn(Job) -> Option<Job> + Send + Sync>;
@@ -20,6 +18,8 @@ pub struct Workers<Job> {
     changed: Condvar,
     work: Work<Job>,
     most: usize,
+    /// After this time without a job, a thread beyond the first ones ends.
+    patience: Duration,
 }
 
 impl<Job> std::fmt::Debug for Workers<Job> {
@@ -43,9 +43,9 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl<Job: Send + 'static> Workers<Job> {
     /// A pool of at most so many threads. It has none yet.
     #[must_use]
-    pub fn new(most: usize, work: Work<Job>) -> Arc<Self> {
+    pub fn new(most: usize, patience: Duration, work: Work<Job>) -> Arc<Self> {
         let queue = Queue { jobs: VecDeque::new(), threads: 0, idle: 0, is_closed: false };
-        Arc::new(Self { queue: Mutex::new(queue), changed: Condvar::new(), work, most })
+        Arc::new(Self { queue: Mutex::new(queue), changed: Condvar::new(), work, most, patience })
     }
 
     /// Starts the threads that stay, unless they run.
@@ -87,7 +87,7 @@ impl<Job: Send + 'static> Workers<Job> {
         loop {
             let waits = |it: &mut Queue<Job>| it.jobs.is_empty() && !it.is_closed;
             if queue.threads > FIRST {
-                let waited = self.changed.wait_timeout_while(queue, IDLE, waits);
+                let waited = self.changed.wait_timeout_while(queue, self.patience, waits);
                 queue = waited.unwrap_or_else(PoisonError::into_inner).0;
             }
             if queue.threads <= FIRST {

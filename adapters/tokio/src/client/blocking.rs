@@ -6,6 +6,7 @@ use std::io;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
@@ -14,6 +15,8 @@ pub(crate) static JOBS: Pool = Pool(OnceLock::new());
 static CALLS: Pool = Pool(OnceLock::new());
 /// The most threads of each pool.
 const THREADS: usize = 512;
+/// For how long a pool keeps a thread that it does not need.
+const IDLE: Duration = Duration::from_secs(10);
 
 type Work = Box<dyn FnOnce() + Send>;
 
@@ -36,7 +39,7 @@ impl Pool {
             let _ = catch_unwind(AssertUnwindSafe(work));
             None
         };
-        self.0.get_or_init(|| Workers::new(THREADS, Box::new(run)))
+        self.0.get_or_init(|| Workers::new(THREADS, IDLE, Box::new(run)))
     }
 
     /// Starts `work`. For it the caller's runtime is the current one, because a database may use that.
