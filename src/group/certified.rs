@@ -182,6 +182,12 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.replica.certify(now, end.entry, out)
     }
 
+    /// Sets whether a leader [defers commits](crate::replica::Replica::deferring_commits).
+    #[doc(hidden)]
+    pub const fn defer_commits(&mut self, defers: bool) {
+        self.replica.defer_commits(defers);
+    }
+
     /// As [`Replica::recall_commit`](crate::replica::Replica::recall_commit), if the member holds the opening of the entry's
     /// epoch. Before that, it would pass the state at that opening, which it must keep.
     #[doc(hidden)]

@@ -71,9 +71,9 @@ pub(crate) fn rules_line(to: u8) -> Line {
 }
 
 /// The events of one node, or of one member of a council.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct EventLog {
-    /// Each name in [`NAMES`] has a counter.
+    /// The counters above zero, by their [names](NAMES).
     counters: SortedMap<&'static str, u64>,
     /// What may happen often: the member that it concerns, the name of its counter, and how often it has happened since
     /// it was last logged. There are as many as members and reasons.
@@ -86,13 +86,6 @@ struct Frequent {
     count: u64,
     since: Instant,
     silent_until: Instant,
-}
-
-impl Default for EventLog {
-    fn default() -> Self {
-        let counters = NAMES.into_iter().map(|name| (name, 0)).collect();
-        Self { counters, frequent: SortedMap::new() }
-    }
 }
 
 impl EventLog {
@@ -117,9 +110,8 @@ impl EventLog {
     }
 
     pub(super) fn count(&mut self, name: &'static str) {
-        if let Some(counter) = self.counters.get_mut(name) {
-            *counter = counter.saturating_add(1);
-        }
+        let counter = self.counters.entry(name).or_default();
+        *counter = counter.saturating_add(1);
     }
 
     /// The line for an event that was counted.
@@ -426,6 +418,6 @@ mod tests {
         }
         let is_plain = |it: char| it.is_ascii_lowercase() || it == '_';
         assert!(log.figures().all(|(name, _)| name.chars().all(is_plain)));
-        assert_eq!(log.counters.len(), NAMES.len(), "the names differ");
+        assert_eq!(SortedMap::from_iter(log.figures()).len(), NAMES.len(), "the names differ");
     }
 }

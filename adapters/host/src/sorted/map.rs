@@ -113,6 +113,10 @@ impl<K, V> SortedMap<K, V> {
             self.runs.insert(run + 1, upper);
             place = if at > cut { (run + 1, at - cut) } else { place };
         }
+        // A node has thousands of maps with one pair for each member, or with a single one.
+        if size_of::<(K, V)>() > 64 && self.len < 8 {
+            self.runs[place.0].reserve_exact(1);
+        }
         self.len += 1;
         self.runs[place.0].insert(place.1, pair);
         self.value_at(place)

@@ -141,6 +141,15 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
         self.is_left_out = true;
     }
 
+    /// Whether the epoch is open, and the group wants nothing of the council.
+    pub(super) fn needs_only_raft(&self) -> bool {
+        self.effects.is_empty() && self.group.mode() == Mode::Open
+    }
+
+    pub(crate) const fn defer_commits(&mut self, defers: bool) {
+        self.group.defer_commits(defers);
+    }
+
     /// Takes what the member of the council says.
     pub(super) const fn note_council(&mut self, council: CouncilView) {
         self.council = Some(council);

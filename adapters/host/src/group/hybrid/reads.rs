@@ -88,6 +88,11 @@ impl<S: Service<Command: Codec>> Reads<S> {
         Self { waiting: SortedMap::new(), second: None, wished: None, certifies: 0 }
     }
 
+    /// Whether [`serve`](Self::serve) has nothing to do.
+    pub(super) const fn is_idle(&self) -> bool {
+        self.waiting.is_empty() && self.second.is_none()
+    }
+
     /// Takes a client's read, unless its query cannot be decoded.
     pub(super) fn push(&mut self, now: Instant, request: Box<Understood<super::Rules<S>>>) {
         let asked = postcard::take_from_bytes::<Asked<(), ([u8; 8], u32)>>(&request.signed.command);

@@ -111,7 +111,8 @@ impl<S: Service<Command: Codec>> ServedMember<S> {
         has_room: bool,
     ) -> Option<council::Packet> {
         // A node that has lost its disk could contradict its former votes, and report a log that lacks what it acknowledged.
-        let takes_part = has_room && !self.member.council.doubts_node();
+        let takes_part =
+            has_room && (self.member.steady.is_some() || !self.member.council.doubts_node());
         match packet {
             Packet::Council(packet) => return Some(packet),
             _ if !takes_part && packet.held_back().is_none() => {}

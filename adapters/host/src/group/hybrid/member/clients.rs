@@ -33,6 +33,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
 
     /// Takes the clients that the directory of its cluster lists now.
     pub(crate) fn follow_cluster(&mut self, config: &Config) {
+        self.steady = None;
         let listed = self.council.council().state().charter().clients();
         if let Some(tables) = &mut self.clients.tables {
             tables.1 = Tables::of(config).1;
@@ -45,6 +46,10 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             config.of_cluster.binary_search(&it.0).is_ok() && listed.get(it.0).is_none()
         });
         self.verifier().replace_client_keys(&Vec::from_iter(new.map(|it| (it.0, Some(it.1)))));
+    }
+
+    pub(super) const fn may_offer(&self) -> bool {
+        self.clients.tables.is_some() && self.clients.offers_at.is_some()
     }
 
     /// Whether critical commands find the holders of all clients in the state.

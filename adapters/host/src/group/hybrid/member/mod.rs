@@ -8,6 +8,7 @@ mod gathering;
 mod held_back;
 mod input;
 mod packet;
+mod steady;
 mod turns;
 
 pub(crate) use accepted::AllAccepted;
@@ -82,6 +83,7 @@ pub(crate) struct HybridMember<S: Service<Command: Codec>, M, H> {
     held_wish: Option<(u64, u32, Instant)>,
     /// Set while the host hears too few members for a quorum. The council's timers then rest.
     pub(crate) is_cut_off: bool,
+    pub(crate) steady: Option<steady::Steady>,
     turn: Option<turns::Turn>,
 }
 
@@ -118,6 +120,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             held_wish: None,
             is_cut_off: false,
             turn: None,
+            steady: None,
         }
     }
 
@@ -219,6 +222,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
     }
 
     fn feed(&mut self, now: Now, input: Input<'_, S::Command, LogHash>) {
+        self.steady = None;
         self.node.step_observed(now, |core, out| core.inner_mut().feed(now, input, out));
     }
 
@@ -300,6 +304,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         mut new: Vec<council::Effect>,
         effects: &mut Vec<Effect<S::Command>>,
     ) {
+        self.steady = None;
         loop {
             for effect in new.drain(..) {
                 effects.extend(self.translate(effect));

@@ -40,6 +40,9 @@ const FEW: usize = 4;
 /// The same while many councils have work.
 const LOADED_PACE: Span = Span::millis(4);
 
+/// After a turn in which so many groups have had work, the groups [save messages](Allowance::thrift) for this time.
+const THRIFT: (usize, Span) = (32, Span::millis(100));
+
 /// How many groups are admitted in one turn. A start takes about a millisecond, and the messages of the others wait meanwhile.
 const STARTS: usize = 4;
 
@@ -77,7 +80,7 @@ pub(super) struct Groups {
     /// a flag that says whether it is idle.
     to_raise: SortedSet<(bool, GroupId)>,
     raise_at: Instant,
-    all: SortedMap<GroupId, Entry>,
+    all: SortedMap<GroupId, Box<Entry>>,
     stirred: SortedSet<GroupId>,
     /// By the node's clock, and by that of the councils.
     timers: [SortedSet<(Instant, GroupId)>; 2],
@@ -90,6 +93,7 @@ pub(super) struct Groups {
     share: usize,
     /// How many groups have had work in it.
     served: usize,
+    thrift_until: Instant,
     sweep_at: Instant,
     /// How far the civil clock was ahead of the monotonic one then, in microseconds.
     offset: Option<i128>,
@@ -138,6 +142,7 @@ impl Groups {
             asked: (DIRECTORY, Instant::ORIGIN),
             share: usize::MAX,
             served: 0,
+            thrift_until: Instant::ORIGIN,
             sweep_at: Instant::ORIGIN,
             offset: None,
         };
@@ -193,8 +198,10 @@ impl Groups {
     }
 
     fn add(&mut self, group: GroupId, replica: Replica) {
-        self.all
-            .insert(group, Entry { replica, timers: [None; 2], awaits: None, campaigns_at: None });
+        self.all.insert(
+            group,
+            Box::new(Entry { replica, timers: [None; 2], awaits: None, campaigns_at: None }),
+        );
         self.stirred.insert(group);
     }
 
@@ -290,7 +297,9 @@ impl Groups {
         out: &mut Outlet,
         of: impl Fn((GroupId, u32)) -> Clearance,
     ) {
-        for (group, Entry { replica, .. }) in self.all.iter_mut().filter(|it| *it.0 != DIRECTORY) {
+        for (group, replica) in
+            self.all.iter_mut().map(|it| (it.0, &mut it.1.replica)).filter(|it| *it.0 != DIRECTORY)
+        {
             if replica.clear(io, out, of((*group, replica.place().1))) {
                 self.stirred.insert(*group);
             }
@@ -305,7 +314,7 @@ impl Groups {
             .is_some_and(|(now, then)| now.abs_diff(then) >= STEP.as_micros().into());
         if has_stepped || now.mono >= self.sweep_at {
             (self.sweep_at, self.offset) = (now.mono.after(SWEEP), offset);
-            self.for_each(|it| it.member_mut().into_iter().for_each(|it| it.tick()));
+            self.for_each(Replica::sweep);
         }
     }
 
@@ -346,6 +355,9 @@ impl Groups {
         out: &mut Outlet,
         silent: Members,
     ) -> Result<(), Stopped> {
+        if self.stirred.len() >= THRIFT.0 {
+            self.thrift_until = io.now.mono.after(THRIFT.1);
+        }
         self.sweep(io.now);
         self.raise_next(io.now);
         for (timers, now) in self.timers.iter().zip([io.now.mono, self.gate.council_time()]) {
@@ -444,12 +456,15 @@ impl Groups {
             Allowance {
                 gather: group != DIRECTORY && self.gate.is_loaded(),
                 requests: self.share,
+                thrift: group != DIRECTORY && io.now.mono < self.thrift_until,
                 version: self.expected_version,
                 ..may
             },
             silent,
         );
-        let Some(Entry { replica, timers, awaits, campaigns_at }) = self.all.get_mut(&group) else {
+        let Some(Entry { replica, timers, awaits, campaigns_at }) =
+            self.all.get_mut(&group).map(Box::as_mut)
+        else {
             self.gate.note(group, false);
             return Ok(());
         };

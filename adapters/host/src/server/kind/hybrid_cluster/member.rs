@@ -1,5 +1,7 @@
 //! The member of one group, without the type of its state: the directory and the other groups then run side by side.
 
+mod turn;
+
 use super::port::{Checked, Unchecked};
 use crate::config::hybrid::Config;
 use crate::group::council::{self, Heard, wire::check_rest};
@@ -12,7 +14,6 @@ use crate::group::hybrid::{
 use crate::group::hybrid_cluster::wire::Standing;
 use crate::group::raft::driver::{self, Core as _};
 use crate::group::{Stopped, earlier};
-use crate::logging::{Level, Line};
 use crate::observer::health::DiskProbe;
 use crate::observer::{Survey, Totals};
 use crate::server::Io;
@@ -30,19 +31,16 @@ use crate::wire::protocol::{Ask, Request};
 use crate::wire::report::Report;
 use crate::wire::transfer::Transfer;
 use crate::wire::{diagnostics, frame};
+use quorate::Machine as _;
 use quorate::codec::Codec;
 use quorate::council::Work;
 use quorate::group::Mode;
-use quorate::id::{ClientId, GroupId, Index, Members, NodeId, Slot};
+use quorate::id::{ClientId, Index, Members, NodeId, Slot};
 use quorate::raft::Raft;
-use quorate::time::{Instant, Now};
-use quorate::{Machine as _, quorum};
+use quorate::time::{Instant, Now, Span};
 use std::any::Any;
 use std::mem::take;
 use std::sync::Arc;
-
-/// A group takes more than its share of requests if more than so many events wait.
-const POSTPONED: usize = 1_024;
 
 /// An epoch with so many entries will end to shorten the log.
 const LONG_EPOCH: u64 = 4_096;
@@ -58,6 +56,8 @@ pub(super) struct Allowance {
     pub(super) campaign: bool,
     /// To wait for the reports of all members before it proposes.
     pub(super) gather: bool,
+    /// To save messages rather than time: a leader tells a commit with its next entries, and sends half as many heartbeats.
+    pub(super) thrift: bool,
     /// To take so many of the requests that wait.
     pub(super) requests: usize,
     /// To let commands wait for this version of the application.
@@ -108,6 +108,8 @@ impl<S: Service<Command: Codec>> Recipe for RecipeFor<S> {
             lagging: Members::NONE,
             wishes_from: Some(Instant::ORIGIN),
             may_wish: true,
+            silent: Members::NONE,
+            slack: Span::ZERO,
         }))
     }
 
@@ -212,45 +214,13 @@ struct ScheduledMember<S: Service<Command: Codec>> {
     /// From when on it may wish an epoch to end. `None` while too many nodes are silent.
     wishes_from: Option<Instant>,
     may_wish: bool,
+    /// The members that were silent in its last whole turn.
+    silent: Members,
+    /// For how long its timers may wait.
+    slack: Span,
 }
 
 impl<S: Service<Command: Codec>> ScheduledMember<S> {
-    /// Wakes a quiesced member that has a reason to doubt its leader, or a leader that may have no quorum (K6). At a sweep, a leader also
-    /// tries again to reach the followers that it has left behind.
-    fn watch(&mut self, now: Now, silent: Members) {
-        let raft = self.raft();
-        if !raft.is_quiesced() {
-            self.lagging = raft
-                .peers()
-                .filter(|it| it.1.matched < raft.log().last().index)
-                .map(|it| it.0)
-                .collect();
-        }
-        let has_left_behind = take(&mut self.is_swept) && !self.lagging.minus(silent).is_empty();
-        let (raft, [members, _]) = (self.raft(), self.served.member.group().members());
-        let doubts = match raft.leads() {
-            true => has_left_behind || silent.shared(members).len() > quorum::liars(members.len()),
-            false => self.is_asked || raft.leader().is_some_and(|it| silent.contains(it)),
-        };
-        self.is_asked = false;
-        if doubts {
-            self.served.member.unquiesce(now);
-        }
-    }
-
-    /// After a partition, an election costs a group far less than an epoch.
-    fn hold_wishes(&mut self, now: Instant, silent: Members) {
-        let ([members, _], timeout) = (
-            self.served.member.group().members(),
-            self.served.member.council.council().pbft().config().timeout,
-        );
-        let has_quorum = silent.shared(members).len() <= quorum::liars(members.len());
-        self.wishes_from =
-            has_quorum.then(|| self.wishes_from.unwrap_or(now.after(timeout.times(3))));
-        self.served.member.is_cut_off = !has_quorum;
-        self.may_wish = self.wishes_from.is_some_and(|at| now >= at);
-    }
-
     /// Passes on the critical commands that wait to be admitted.
     fn admit(&mut self, now: Now) {
         if self.served.member.has_all_clients() {
@@ -334,6 +304,9 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
 
     fn tick(&mut self) {
         self.is_swept = true;
+        self.served.inbox.events.shrink_to_fit();
+        self.served.member.node.host.network.shrink_to_fit();
+        self.served.member.node.host.tasks.shrink_to_fit();
     }
 
     fn hand_over(&mut self) {
@@ -341,44 +314,7 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
     }
 
     fn turn(&mut self, now: Now, may: Allowance, silent: Members) -> Result<bool, Stopped> {
-        self.hold_wishes(now.mono, silent);
-        self.served.member.node.driver.expected_version =
-            if self.is_cut_off() { 1 } else { may.version };
-        if may.work || (!self.held.is_empty() && self.is_busy()) {
-            self.admit(now);
-        }
-        self.served.member.node.defers_tick = !may.campaign && self.wants_election(now.mono);
-        if self.is_swept && !self.served.member.node.defers_tick {
-            self.served.inbox.events.push(driver::Event::Tick);
-        }
-        let (mut seen, takes_all) = (0, self.served.inbox.events.len() > POSTPONED);
-        let is_later = |it: &mut _| {
-            !takes_all
-                && matches!(it, driver::Event::Request(..))
-                && (seen += 1, seen > may.requests).1
-        };
-        let later = Vec::from_iter(self.served.inbox.events.extract_if(.., is_later));
-        let goes_on = self.served.turn(now);
-        self.served.inbox.events.extend(later);
-        let goes_on = goes_on?;
-        // A wish that another member has sent has been admitted there.
-        let has_begun = || {
-            self.is_busy()
-                || !self.served.member.council.council().state().charter().wishes().is_empty()
-        };
-        if self.may_wish && self.served.member.holds_wish() && (may.work || has_begun()) {
-            self.served.member.admit_wish(now, &mut self.served.effects);
-        }
-        let awaited = may.gather.then(|| self.served.member.group().members()[0].minus(silent));
-        self.served.member.propose_gathered(now, awaited, &mut self.served.effects);
-        self.served.member.watch_turn(now.mono);
-        self.watch(now, silent);
-        if let Some(line) =
-            self.served.conclude(now)?.filter(|_| self.served.group == GroupId::ZERO)
-        {
-            self.served.member.node.host.record.to_log.push(Line::new(Level::Warn, line));
-        }
-        Ok(goes_on)
+        self.take_turn(now, may, silent)
     }
 
     fn wants(&mut self, now: Now, out: &mut Vec<Action<Encoded>>) {
@@ -394,11 +330,18 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
     }
 
     fn deadlines(&self) -> [Option<Instant>; 2] {
-        let of_council =
-            self.served.member.council.deadline().filter(|_| !self.served.member.is_cut_off);
+        let of_council = self
+            .served
+            .member
+            .steady
+            .map_or_else(|| self.served.member.council.deadline(), |it| it.deadline)
+            .filter(|_| !self.served.member.is_cut_off);
         [
             earlier(
-                earlier(self.served.member.deadline_of_log(), self.served.lifecycle.deadline()),
+                earlier(
+                    self.served.member.deadline_of_log().map(|at| at.after(self.slack)),
+                    self.served.lifecycle.deadline(),
+                ),
                 self.served.inbox.events.first().map(|_| Instant::ORIGIN),
             ),
             earlier(of_council, self.served.member.wiring.gathers_until),
@@ -413,6 +356,9 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
     }
 
     fn is_busy(&self) -> bool {
+        if self.served.member.steady.is_some() {
+            return false;
+        }
         let council = &self.served.member.council;
         council.is_joining()
             || council.council().waiting() > 0

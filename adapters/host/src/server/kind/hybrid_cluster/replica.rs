@@ -178,12 +178,12 @@ impl Replica {
 
     /// Whether it waits for nothing but its turn to start. The node's copy of the directory must have all seats of the generation.
     pub(super) fn may_start(&self) -> bool {
-        let newest = self.site().map_or(u32::MAX, Site::newest);
+        let newest = || self.site().map_or(u32::MAX, Site::newest);
         matches!(self.stage, Stage::Holds(_))
             && self.failure.is_none()
             && self.clearance == Clearance::Given
             && self.site().and_then(|it| it.life.as_ref()).is_none_or(Life::is_open)
-            && self.generation.is_some_and(|it| it <= newest)
+            && self.generation.is_some_and(|it| it <= newest())
     }
 
     /// Returns whether this is new. A replica that is denied keeps its records until the directory drops it.
@@ -515,6 +515,12 @@ impl Replica {
         let has_unmerged = self.store.has_unmerged;
         self.store.erase(&mut out.journal);
         has_unmerged
+    }
+
+    /// Makes its next turn look at the time, and frees what a burst has left.
+    pub(super) fn sweep(&mut self) {
+        self.awaited.shrink_to_fit();
+        self.member_mut().into_iter().for_each(|it| it.tick());
     }
 
     /// Asks it to stop.

@@ -1,0 +1,58 @@
+//! The turn of a *steady* member: its council has no work, and only Raft has had inputs since its last whole turn.
+//!
+//! Such a turn does not touch the council. On a node with hundreds of groups, that memory is in no cache.
+
+use super::HybridMember;
+use crate::group::Stopped;
+use crate::group::hybrid::core::GroupHolder;
+use crate::group::raft::member::{Host, Inbox};
+use crate::service::Service;
+use quorate::codec::Codec;
+use quorate::time::{Instant, Now};
+
+/// What a steady member remembers of its council. Everything that steps the council removes this.
+#[derive(Clone, Copy)]
+pub(crate) struct Steady {
+    pub(crate) deadline: Option<Instant>,
+}
+
+impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, H> {
+    /// Whether nothing waits for the council, or for an entry to be applied.
+    fn is_settled(&self) -> bool {
+        let council = self.council.council();
+        council.waiting() == 0
+            && !council.has_ended()
+            && !self.council.is_joining()
+            && !self.council.doubts_node()
+            && self.has_all_clients()
+            && !self.may_offer()
+            && self.accepted.is_empty()
+            && self.reads.is_idle()
+            && self.held_wish.is_none()
+            && self.wiring.gathers_until.is_none()
+            && self.node.driver.core().inner().needs_only_raft()
+    }
+
+    /// Call this at the end of a whole turn.
+    pub(crate) fn note_steady(&mut self) {
+        self.steady = self.is_settled().then(|| Steady { deadline: self.council.deadline() });
+    }
+
+    /// As [`turn`](Self::turn). `None` if a whole turn must follow.
+    pub(crate) fn steady_turn(
+        &mut self,
+        now: Now,
+        inbox: &mut Inbox<S>,
+    ) -> Result<Option<bool>, Stopped> {
+        let Some(Steady { deadline }) = self.steady else { return Ok(None) };
+        debug_assert!(self.is_settled() && deadline == self.council.deadline());
+        if deadline.is_some_and(|at| at <= self.clock.at(now).mono)
+            || self.wiring.deadline().is_some()
+        {
+            return Ok(None);
+        }
+        self.give_backups(inbox);
+        let goes_on = self.node.turn(now, inbox)?;
+        Ok(self.node.driver.core().inner().needs_only_raft().then_some(goes_on))
+    }
+}

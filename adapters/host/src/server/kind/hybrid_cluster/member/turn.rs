@@ -1,0 +1,130 @@
+//! One turn of a member among many.
+
+use super::{Allowance, AnyMember as _, ScheduledMember};
+use crate::group::Stopped;
+use crate::group::hybrid::GroupHolder as _;
+use crate::group::raft::driver::Event;
+use crate::logging::{Level, Line};
+use crate::service::Service;
+use quorate::codec::Codec;
+use quorate::id::{GroupId, Members};
+use quorate::quorum;
+use quorate::time::{Instant, Now, Span};
+use std::mem::take;
+
+/// A group takes more than its share of requests if more than so many events wait.
+const POSTPONED: usize = 1_024;
+
+impl<S: Service<Command: Codec>> ScheduledMember<S> {
+    pub(super) fn take_turn(
+        &mut self,
+        now: Now,
+        may: Allowance,
+        silent: Members,
+    ) -> Result<bool, Stopped> {
+        let is_steady = self.served.member.steady.is_some()
+            && !self.is_swept
+            && self.held.is_empty()
+            && silent == self.silent;
+        if !is_steady {
+            self.hold_wishes(now.mono, silent);
+        }
+        self.served.member.node.driver.expected_version =
+            if self.is_cut_off() { 1 } else { may.version };
+        if !self.held.is_empty() && (may.work || self.is_busy()) {
+            self.admit(now);
+        }
+        self.plan_timers(now.mono, may, is_steady);
+        let later = self.postpone(may.requests);
+        let short = is_steady.then(|| self.served.member.steady_turn(now, &mut self.served.inbox));
+        let goes_on =
+            short.and_then(Result::transpose).unwrap_or_else(|| self.whole_turn(now, may, silent));
+        self.served.inbox.events.extend(later);
+        let goes_on = goes_on?;
+        self.watch(now, silent);
+        if let Some(line) =
+            self.served.conclude(now)?.filter(|_| self.served.group == GroupId::ZERO)
+        {
+            self.served.member.node.host.record.to_log.push(Line::new(Level::Warn, line));
+        }
+        Ok(goes_on)
+    }
+
+    fn plan_timers(&mut self, now: Instant, may: Allowance, is_steady: bool) {
+        let saves = may.thrift && is_steady && self.raft().leads();
+        self.slack = if saves { self.raft().config().heartbeat } else { Span::ZERO };
+        let waits = saves
+            && self.served.member.deadline_of_log().is_none_or(|at| now < at.after(self.slack));
+        self.served.member.node.defers_tick = waits || (!may.campaign && self.wants_election(now));
+        self.served.member.node.driver.core_mut().inner_mut().defer_commits(saves);
+        if self.is_swept && !self.served.member.node.defers_tick {
+            self.served.inbox.events.push(Event::Tick);
+        }
+    }
+
+    /// Removes the requests beyond this share.
+    fn postpone(&mut self, share: usize) -> Vec<Event<S>> {
+        let (mut seen, events) = (0, &mut self.served.inbox.events);
+        if events.len() <= share || events.len() > POSTPONED {
+            return Vec::new();
+        }
+        events
+            .extract_if(.., |it| matches!(it, Event::Request(..)) && (seen += 1, seen > share).1)
+            .collect()
+    }
+
+    fn whole_turn(&mut self, now: Now, may: Allowance, silent: Members) -> Result<bool, Stopped> {
+        self.silent = silent;
+        self.hold_wishes(now.mono, silent);
+        let goes_on = self.served.turn(now)?;
+        // A wish that another member has sent has been admitted there.
+        let has_begun = || {
+            self.is_busy()
+                || !self.served.member.council.council().state().charter().wishes().is_empty()
+        };
+        if self.may_wish && self.served.member.holds_wish() && (may.work || has_begun()) {
+            self.served.member.admit_wish(now, &mut self.served.effects);
+        }
+        let awaited = may.gather.then(|| self.served.member.group().members()[0].minus(silent));
+        self.served.member.propose_gathered(now, awaited, &mut self.served.effects);
+        self.served.member.watch_turn(now.mono);
+        self.served.member.note_steady();
+        Ok(goes_on)
+    }
+
+    /// Wakes a quiesced member that has a reason to doubt its leader, or a leader that may have no quorum (K6). At a sweep, a leader also
+    /// tries again to reach the followers that it has left behind.
+    fn watch(&mut self, now: Now, silent: Members) {
+        let raft = self.raft();
+        if !raft.is_quiesced() {
+            self.lagging = raft
+                .peers()
+                .filter(|it| it.1.matched < raft.log().last().index)
+                .map(|it| it.0)
+                .collect();
+        }
+        let has_left_behind = take(&mut self.is_swept) && !self.lagging.minus(silent).is_empty();
+        let (raft, [members, _]) = (self.raft(), self.served.member.group().members());
+        let doubts = match raft.leads() {
+            true => has_left_behind || silent.shared(members).len() > quorum::liars(members.len()),
+            false => self.is_asked || raft.leader().is_some_and(|it| silent.contains(it)),
+        };
+        self.is_asked = false;
+        if doubts {
+            self.served.member.unquiesce(now);
+        }
+    }
+
+    /// After a partition, an election costs a group far less than an epoch.
+    fn hold_wishes(&mut self, now: Instant, silent: Members) {
+        let ([members, _], timeout) = (
+            self.served.member.group().members(),
+            self.served.member.council.council().pbft().config().timeout,
+        );
+        let has_quorum = silent.shared(members).len() <= quorum::liars(members.len());
+        self.wishes_from =
+            has_quorum.then(|| self.wishes_from.unwrap_or(now.after(timeout.times(3))));
+        self.served.member.is_cut_off = !has_quorum;
+        self.may_wish = self.wishes_from.is_some_and(|at| now >= at);
+    }
+}
