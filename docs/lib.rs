@@ -10,20 +10,14 @@ pub mod readme {}
 pub mod application {}
 #[doc = include_str!("in-a-service.md")]
 pub mod in_a_service {}
-#[doc = include_str!("databases.md")]
-pub mod databases {}
 #[doc = include_str!("leases.md")]
 pub mod leases {}
-#[doc = include_str!("members.md")]
-pub mod members {}
-#[doc = include_str!("reads.md")]
-pub mod reads {}
-#[doc = include_str!("watches.md")]
-pub mod watches {}
 #[doc = include_str!("simulator.md")]
 pub mod simulator {}
 #[doc = include_str!("boards.md")]
 pub mod boards {}
+#[doc = include_str!("../tests/rehearsals/library.md")]
+pub mod further_examples {}
 
 #[allow(missing_docs, reason = "the page describes it")]
 pub mod shop;

@@ -21,6 +21,10 @@
 //!
 //! If any crate of a build turns `alloc` on, the limits are those of a server, whatever these variables say. Choose the feature
 //! `inline-only` instead of `heapless` to make that a compile error. It is not checked together with `arbitrary`, which needs `std`.
+//!
+//! **Rejected designs**
+//!
+//! - *Capacities as type parameters.* They spread through every signature and cannot be inferred.
 
 use crate::machine::Refused;
 

@@ -1,4 +1,18 @@
 //! The [`Machine`] trait: how a host drives a protocol.
+//!
+//! `step(now, input, outbox)` has two parts. One `match` on the input changes the state. Then `settle` compares the state with
+//! what the host was told last, and outputs every difference: an acknowledgement whose write is now durable, a commit index
+//! that rose. Nothing waits in a queue, so nothing in a queue can become outdated.
+//!
+//! - A refusal changes nothing. Only a host's own request or an unsuitable outbox is refused. A machine ignores a peer's message that it
+//!   cannot use, and reports an event.
+//! - The host may perform outputs in any order and at any time, once it has encoded them. Only log writes keep their order.
+//!
+//! **Rejected designs**
+//!
+//! - *An internal queue of outputs that the caller polls.* It is hidden state that grows, and a rule in prose must say when to drain
+//!   it. Here the caller owns the outbox, and the borrow checker states the rule.
+//! - *A storage trait that the step calls.* The state would no longer be a value that can be cloned, hashed, replayed and explored.
 
 #[cfg(feature = "alloc")]
 pub(crate) mod owned;

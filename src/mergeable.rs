@@ -1,4 +1,10 @@
 //! State machines with a part that members can change without a quorum.
+//!
+//! A `StateMachine` that needs no serde keeps its mergeable fields in a `Document`, and implements
+//! `Mergeable`, whose reference has an example. In a node it needs `Builder::mergeable`.
+//! Always start a document with the rules number with which the log began. `Document::default()` has rules 1,
+//! with which a reader can see half of a merge, and a deleted counter can return whole. To leave them, apply a command of your own that calls
+//! `Document::raise_rules`, once the programs of all nodes know the newer rules. For a register use `write_at`, and for a large removal `remove_all`.
 
 use crate::crdt::{Delta, Document};
 use crate::reconcile::Part;

@@ -2,7 +2,7 @@
 # Follows a guide as its reader would: writes its files, runs its commands, and compares what the last command prints with the
 # block of text after it. Ends with `guide: ok`.
 #
-#   tests/guide.sh docs/first-board.md
+#   tests/guide.sh adapters/firmware/first-board.md
 #
 # A block after `<!-- FILE -->` is the content of that file.
 set -euo pipefail

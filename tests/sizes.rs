@@ -1,4 +1,4 @@
-//! Checks the sizes of the machines on the backend under test against the table in `docs/boards.md`. Run with
+//! Checks the sizes of the machines on the backend under test against the table in `docs/performance.md`. Run with
 //! `--nocapture` to print them.
 
 use quorate::Machine as _;
@@ -16,12 +16,15 @@ const ARE_CHOSEN: bool = option_env!("QUORATE_MEMBERS").is_some()
     || option_env!("QUORATE_SNAPSHOT").is_some()
     || option_env!("QUORATE_NAME").is_some();
 
-/// The size of a type on this backend according to `docs/boards.md`, in bytes.
+/// The size of a type on this backend according to `docs/performance.md`, in bytes.
 fn documented(name: &str) -> usize {
     let (start, column) = (format!("| `{name}`"), if bounded::BACKEND == "alloc" { 2 } else { 3 });
-    let rows = include_str!("../docs/boards.md").lines().filter(|line| line.starts_with(&start));
+    let rows =
+        include_str!("../docs/performance.md").lines().filter(|line| line.starts_with(&start));
     let bytes = |row: &str| row.split('|').nth(column)?.trim().replace(',', "").parse().ok();
-    rows.filter_map(bytes).next().unwrap_or_else(|| panic!("docs/boards.md says nothing of {name}"))
+    rows.filter_map(bytes)
+        .next()
+        .unwrap_or_else(|| panic!("docs/performance.md says nothing of {name}"))
 }
 
 fn row<T>(name: &str) {
@@ -33,11 +36,11 @@ fn row<T>(name: &str) {
     let documented = documented(name);
     assert!(
         size <= documented,
-        "{name} has grown to {size} bytes; docs/boards.md says {documented}"
+        "{name} has grown to {size} bytes; docs/performance.md says {documented}"
     );
     assert!(
         documented - size <= documented / 20,
-        "{name} has {size} bytes; docs/boards.md still says {documented}"
+        "{name} has {size} bytes; docs/performance.md still says {documented}"
     );
 }
 

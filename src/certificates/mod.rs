@@ -2,6 +2,9 @@
 //!
 //! `P` is a proof that a member has said something: a signature, or a signature with a Merkle path. The host supplies keys and hashes
 //! through [`Sign`] and [`Verify`].
+//!
+//! - `Verified` messages are made in one folder, `src/certificates`. The host first asks the machine whether it `wants` a message,
+//!   because a vote that changes nothing need not be checked: 16 signature checks a position in a group of four, not 24.
 #![expect(clippy::missing_errors_doc, reason = "each check fails with `Rejected`")]
 
 mod accusation;

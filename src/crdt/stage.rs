@@ -1,5 +1,12 @@
 //! The parts of a [transfer](super::transfer) wait here until the last one has come, and then take effect together. A part alone would
 //! remove a text without bringing the one that replaces it.
+//!
+//! The sender remembers nothing. The receiver shows it a cursor, so a transfer survives losses and a change of the sender or the leader.
+//!
+//! **Rejected designs**
+//!
+//! - *Parts of a merge that are valid by themselves.* A sender would have to keep every replaced value, and a replica that relays a part
+//!   could not cut it anew.
 
 use super::compact::Dots;
 use super::document::length;

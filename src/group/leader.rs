@@ -6,6 +6,10 @@
 //! - PBFT decides one opening, so all members cast the same vote, and none campaigns in that term.
 //! - The leader holds the opening (C2), so its log has everything that was committed.
 //! - The leader stores its ballot before it sends an entry. After a restart it has that term already, and is not appointed again.
+//!
+//! With rules 7 the leader stays across epochs, and each opening appoints it without an election. Another member takes over if the
+//! leader is proved to lie, or has committed nothing for an election timeout. Any other leader hands over with the first opening after a minute,
+//! because it may be ignoring some clients. Only after a change of the members does an epoch begin with an election.
 
 use super::outbox::GroupOutbox;
 use super::{Command, Group, HashFunction, Mode, Output};

@@ -1,5 +1,7 @@
 //! Points of the log. The digest of a point covers the whole log up to it, so two members whose points are equal
 //! have equal logs, whatever a lying leader has told them.
+//!
+//! A member hashes its log as entries are committed, so the end of an epoch costs the same however long the epoch was.
 
 use crate::codec::{Codec, Sink};
 use crate::hlc::Stamp;

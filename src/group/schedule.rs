@@ -1,4 +1,17 @@
 //! When a member must act by itself, and until when it only passes inputs on to its replica.
+//!
+//! Members measure how long an epoch takes to end. While critical commands wait, they stay in the next one for this time:
+//!
+//! | the epoch | lasts |
+//! |---|---|
+//! | has normal commands or reads, or its leader has committed nothing yet | three times as long; as long while 511 critical commands wait |
+//! | has none | as long, and at most 100 ms |
+//! | begins with an election, as all do below rules 7 | 100 ms; no time while 511 critical commands wait |
+//! | is *kept* for normal commands, as one of `2n + 1` is | also until a leader has committed an entry, and then twice as long as that took; with an election at least half of the election timeout, and 100 ms |
+//!
+//! Members do not wait for a commit in a new group, if the log is full, or if too many others have left the epoch. No member waits longer than 1 s or ten
+//! election timeouts, whichever is less. So a lying leader delays a critical command by at most 2 s in this way. Each liar can also cost a member that
+//! lacks entries one election timeout. If a round trip between members takes longer than the election timeout, Raft keeps no leader: raise the timeout.
 
 use super::doubt::Doubt;
 use super::{Command, Group, HashFunction, Input, Mode};

@@ -1,5 +1,28 @@
 //! The group's time, when civil clocks are set. The replica holds it back so that no lease ends early; this file says when it moves
 //! although no leader is believed.
+//!
+//! - The time of a critical command is the group's own time, which the members report, and not that of the council's primary.
+//!   Otherwise leases could end early. For the same reason a report counts only for commands that its member knew of, and members do
+//!   not follow a leader whose timestamps are long past.
+//!
+//! Leases assume that the members' clocks agree. If all civil clocks are set forward, the members hold the
+//! group's time back, also after a restart. With rules 3 they return to civil time together, once `n - f` of them report that no lease is
+//! held. A liar can delay that. A member counts among the `f` as long as its time differs from the group's:
+//!
+//! | the member | its time is right again |
+//! |---|---|
+//! | had a clock that was behind and was set right | with the next epoch; until then it takes no normal commands |
+//! | alone has a wrong clock | when the clock is corrected |
+//! | with rules below 7, had its clock set across a reboot, or joined while the time is held back | when it has heard `f + 1` members that hold the time back |
+//! | was cut off while the clocks were set back, a lease was granted, and they were set right | when the others return to civil time |
+//! | with rules below 7, missed a return to civil time, and learned of it only after the clocks were set forward again | when the others return to civil time again |
+//!
+//! With rules 7 a member that has rebooted or is new asks for the time, and does not count among the `f` meanwhile. A
+//! liar can pretend to be such a member. If the reports of the correct members then differ by more than 250 ms, leases last longer by that
+//! difference and by one epoch, with each opening. Otherwise the opening takes the earlier time, so the guard time loses up to 250 ms.
+//!
+//! Members may not notice a step of less than 500 ms. With rules 3 a lease that has run out therefore passes to another holder after
+//! 1 s, and not after 500 ms. That covers one such step during a lease.
 
 use super::{Command, Group, HashFunction, Mode};
 use crate::rules::RulesNumber;

@@ -1,4 +1,6 @@
 //! The user's state machine behind commands that are bytes. So a queue needs no room for the largest command of any type.
+//!
+//! A merge enters the log in pieces that fit a command, and takes effect with the last one.
 
 use super::config::RULES;
 use crate::bounded::List;

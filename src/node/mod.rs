@@ -48,6 +48,11 @@
 //! | Keep the nodes of each group's slots up to date. | Messages of new members are ignored. |
 //! | Send the detector's messages. | Live nodes are suspected, and quiesced groups wake up. |
 //! | Tick again while the [deadline](crate::Machine::deadline) is in the past. | Heartbeats are late, and groups lose their leaders. |
+//!
+//! **Rejected designs**
+//!
+//! - *One heartbeat message for many groups.* It would be a second protocol beside Raft's. Groups send heartbeats at the same moments,
+//!   the host puts those for one node into one frame, and idle groups quiesce.
 
 mod groups;
 #[cfg(feature = "alloc")]

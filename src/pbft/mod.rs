@@ -62,6 +62,34 @@
 //! | Give [`Input::Request`] and [`Input::Executed`], and tick at the [deadline](crate::Machine::deadline). | A silent primary stays, or a correct one is replaced. |
 //!
 //! `examples/view_change.rs` replaces a silent primary.
+//!
+//! # Reasons
+//!
+//! - A quorum is `floor((n + f) / 2) + 1`, with `f = floor((n - 1) / 3)`. It is not `2f + 1`: with five members, two quorums of that
+//!   size can share the lying member alone. Signers are a set, so no member counts twice.
+//! - The primary's vote is its proposal. The paper has two statements; with one, two contradicting votes are always a proof.
+//! - A view-change message does not change once its view was left. It follows from what was on disk before, and is the same to the
+//!   last bit after a restart: two different ones would be a contradiction.
+//! - A view begins with one quorum of view-change messages. A member's status names them. A member that began with others answers
+//!   with the primary's signed message, and the primary is accused.
+//! - A primary counts a view-change message only if it holds the payloads that the message claims, or if `f + 1` members claim them.
+//!   A liar could otherwise claim a value whose payload no correct member has.
+//! - Evidence of a lie is the two strings of bytes that the liar has signed, not the messages. So a third party needs the public keys
+//!   and no code of this library, and the format does not change with the messages.
+//! - A member without a clock votes for a new timestamp only after `f + 1` others did. One of them is correct.
+//! - One primary leads for a limited time, so a primary that is just fast enough to avoid a view change slows the group for its
+//!   turn only.
+//! - A member sends votes again only to one that stands still (`src/pbft/status.rs`). Under load, copies of queued votes would add to the load.
+//!
+//! **Rejected designs**
+//!
+//! - *Ed25519 without the cofactor, as most libraries check it.* Batch and single verification can then disagree about signatures
+//!   made for that purpose (Chalkias, Garillot and Nikolaenko, *Taming the Many EdDSAs*, 2020). The rules of ZIP 215 exclude that.
+//! - *Unordered reads from a quorum.* They can stop ordered operations (Berger, Reiser and Bessani, 2021). A read takes a place in the
+//!   order, or is marked as stale.
+//! - *A fast path, or execution before the decision.* Zyzzyva's and FaB's lost safety or progress in a view change (Abraham et al.,
+//!   *Revisiting Fast Practical Byzantine Fault Tolerance*, 2017).
+//! - *Keeping messages of later views.* Bounding them for each sender takes more code than sending them again when asked.
 
 mod checkpoint;
 mod config;

@@ -38,6 +38,24 @@
 //! | Tick at the [deadline](crate::Machine::deadline), which each step can move. | No leader is elected, and lost messages stay lost. |
 //!
 //! A `Vec` or `List` as the outbox drops all [events](crate::Event), also [`LogLost`](crate::Event::LogLost).
+//!
+//! # Reasons
+//!
+//! - An acknowledgement waits until the term and vote are durable, not only the entries. Otherwise a member that forgot its term
+//!   could let an older leader replace what it acknowledged.
+//! - Raft does not know the size of entries and asks the outbox (`Outbox::weight`). Windows, messages and uncommitted entries are
+//!   bounded both in number and in bytes.
+//!
+//! **Rejected designs**
+//!
+//! - *Generic entries in the Raft core.* Followers that fall behind need the host's log anyway. Without payloads an append of a
+//!   thousand entries costs as much as one.
+//! - *Configurations that count when they are applied.* Two members could use two configurations whose majorities do not overlap.
+//!   With "on append" there is one rule, and no wait before a campaign.
+//! - *A table of rounds with their times, for the read lease.* One round is timed at a time. The lease is renewed as often as rounds
+//!   are answered, with two instants of state.
+//! - *Naming every read after its round.* A read that only waits for the disk would be served together with an earlier one that
+//!   needs less.
 
 mod byzantine;
 mod change;

@@ -1,4 +1,26 @@
 //! Membership: how the roster changes, and how the configuration follows it.
+//!
+//! - The roster, which is replicated, says who is to belong to the group. The Raft configuration says who does. At each heartbeat
+//!   the leader takes the next step from one to the other. The step is a function of both and of what the leader observes, so it
+//!   may be repeated, lost, or left to the next leader.
+//! - A member is one incarnation of a node: the node's number, and which of its disks. Peers ignore every other incarnation. A slot
+//!   belongs to one incarnation at a time, and is given again only when all remaining members know of the removal, or to replace
+//!   the only one that does not. A founder's slot is given again only if the host asks for that, and no other is free.
+//!
+//! While only one member stays and it does not
+//! answer, the last free slot is kept for its replacement. If `quorate leave` says that no slot is free, remove the member that does not answer first.
+//!
+//! A group that is built with two or three slots can lack the room for that replacement, if its last member is lost just as all others
+//! leave. It goes on serving while it has a majority, but its members change only by a recovery.
+//!
+//! **Rejected designs**
+//!
+//! - *A join as a conversation whose state the leader keeps.* That state is lost with the leader, and each step would need a rule for
+//!   repetition. A replicated entry that says what is wanted needs none.
+//! - *Slots chosen when the entry is applied.* Members that do not know the founders would choose another slot. The leader chooses,
+//!   and the entry says which.
+//! - *Nodes identified by their address.* A node that moves would be two members; a node whose disk was replaced would
+//!   be the same member without its promises.
 
 use super::raft_outbox::Source;
 use super::{Body, Output, Replica};

@@ -41,6 +41,38 @@
 //!
 //! A [`Member`](crate::member::Member) keeps these duties itself. Its host authenticates peers, syncs before it confirms, and supplies clocks and randomness.
 //! `examples/group.rs` runs three replicas.
+//!
+//! # Outputs
+//!
+//! | output | what the host does | input that answers it |
+//! |---|---|---|
+//! | `Persist { receipt, write }` | appends `write`, with its entries, to the log, then syncs | `Persisted(receipt)` |
+//! | `Store { snapshot }` | makes the snapshot's bytes durable | `Stored(snapshot)` |
+//! | `Send { to, header }` | sends the header, its entries and its bytes to these members; may lose them | `Message` at the receiver |
+//! | `Submitted { first, count }` | remembers at which log positions its requests are | |
+//! | `Applied { index }` | answers the clients whose requests are at or below `index` | |
+//! | `Reading`, `Readable`, `Unreadable` | answers reads, or asks again | |
+//! | `Leading`, `Following { leader }` | tells clients whom to ask | |
+//! | `NotTransferred` | reports that a leadership transfer did not happen | |
+//!
+//! If the state has leases, call `trust_wall_clock_since` after the last `replay`. Otherwise a clock that was set forward meanwhile ends them early.
+//!
+//! Two choices save steps and messages when requests come one after another:
+//!
+//! - If the outbox returns true from `writes_are_durable`, no `Persisted` is needed. A host may do that if its storage is memory, or
+//!   if it performs the other outputs of a step, and answers clients, only after the writes of that step are durable.
+//! - `Replica::deferring_commits` sends commits with the next entries, and no message for them alone. The state of the followers of
+//!   an idle group is then up to a heartbeat older.
+//!
+//! **Rejected designs**
+//!
+//! - *A replica with a flag that makes it a witness.* It would carry a state machine, sessions and a window without use. A witness is
+//!   `Raft` with an outbox.
+//! - *Raising the log start without a durable snapshot.* It would need a third kind of write, and a restart would depend on how far
+//!   one had got.
+//! - *Reading old entries from the disk for a slow follower.* A state in memory has one way to catch up: the entries in memory, then a
+//!   snapshot. Only a node with a database keeps older entries, in files beside its log.
+//! - *Refusing a committed entry because of its timestamp.* A node with a slow clock could never catch up.
 
 mod apply;
 mod backup;

@@ -1,5 +1,18 @@
 //! Acquiring and renewing a lease. Status 200 says that the client holds the lease and has time to use it. Status 503 says that no
 //! command of the request has taken effect.
+//!
+//! The node does not answer 200 if the group has taken more than nine tenths of the duration. It releases such a lease and answers
+//! 409. To a renewal or a request with a key it answers 504.
+//!
+//! The node also releases a lease whose client closes the connection before the grant, unless the request has a key. A client that closes
+//! within 250 ms of its request counts as still reading, because it may have closed only its sending side. In that case, and after
+//! 504, the group may hold a lease whose token no client has, until it runs out. With a key the client gets that token.
+//!
+//! A request stops waiting when its client closes the connection, or only its sending side. If the group grants the lease at that
+//! moment, the node releases it, unless the request has a key. At most 256 requests wait at one node; further ones get 503.
+//!
+//! An acquire without a key takes one log entry. With a key it takes three: a session for the key, the grant, and a renewal that shows
+//! that the grant is not an old one. A watch reports that renewal.
 
 use crate::answer::{Answer, Refusal, key, object};
 use crate::call::{Call, Needs};

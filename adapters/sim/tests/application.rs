@@ -408,7 +408,7 @@ fn the_message_delays_meet_their_goals_and_are_in_the_manual() {
     assert!(
         most("hybrid: critical command").max(most("hybrid: critical command after a pause")) <= 8
     );
-    let manual = include_str!("../../../docs/simulator.md");
+    let manual = include_str!("../../../docs/performance.md");
     for (request, fewest, most) in delays {
         assert!(
             manual.contains(&format!("\n| {request} | {fewest} | {most} |")),

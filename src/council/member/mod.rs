@@ -3,6 +3,13 @@
 //! This is the typed layer: the [`Host`] has the keys, and chooses the bytes of packets and records. It asks whether the member
 //! [wants](CouncilMember::wants) a packet, checks the signatures, and calls the method for that kind of packet. A member whose log is empty
 //! [begins](CouncilMember::begin) only when [`Joining`] allows that.
+//!
+//! - A host reports a silent primary to the machine as an expired timer, up to `f + 1` times in a row. After that the detector is
+//!   probably wrong, and only time counts.
+//! - Members execute a request only if its number is higher than all that its client has used. An answer names its request, so an old
+//!   answer cannot pass for a new one. Members keep the short answers to a key's last 64 requests in memory, so programs can share a key.
+//! - `Council` executes one position in each step, so that the host can read the state at exactly that position. Before the first
+//!   later request, all members apply what is due by time, such as leases that ran out.
 
 mod detection;
 mod executed;

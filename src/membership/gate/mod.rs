@@ -25,6 +25,15 @@
 //!
 //! **Ends.** Other words of peers end a node with a log only if they come from a majority of the other
 //! members, or if the node's own log says that it is leaving.
+//!
+//! **Introductions.**
+//!
+//! - A certificate says which node may connect as a member, and what a client may do. It decides nothing in a protocol: the incarnation
+//!   in a member's introduction does.
+//! - After a start, a replica receives messages only once all members have answered the node's introduction, or after an election
+//!   timeout. A member that remembers more of the node than its data folder holds refuses it, and one such refusal ends the node for good.
+//! - A member accepts another one that joined with an entry that its own log lacks, if both have the same identity: the other may lead,
+//!   and only the leader can send that entry. That holds too while the former owner of the slot is still leaving.
 #![expect(
     clippy::missing_errors_doc,
     clippy::must_use_candidate,

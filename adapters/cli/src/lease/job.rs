@@ -8,6 +8,27 @@
 //!
 //! The runner and the guardian each end the command if the other is killed or paused. If both are paused, the kernel continues
 //! the guardian (`alarm`).
+//!
+//! The command finds the token in `QUORATE_TOKEN`, the lease's name in `QUORATE_LEASE` and the holder's in `QUORATE_HOLDER`. When the command
+//! has ended, the processes that it has left behind get 1 s, or the grace if that is shorter. Then `quorate` ends them, releases the lease, and
+//! says on standard error that it has ended some.
+//!
+//! | if | then |
+//! |---|---|
+//! | the group does not answer, or `quorate` is paused, also by Ctrl-Z | the command is ended at the deadlines |
+//! | the group refuses a renewal, or `quorate` is killed | the command gets SIGTERM at once, and SIGKILL after the grace |
+//! | the guardian is killed | the command gets SIGKILL at once |
+//! | the guardian is paused | `quorate` continues it |
+//! | both are paused | Linux continues the guardian at the deadlines |
+//! | the guardian is killed while `quorate` is killed or paused | Linux kills the command, unless that has changed its user, but not its children |
+//! | the computer is suspended, or the container is frozen | the command resumes together with the guardian, which then ends it |
+//!
+//! `quorate` waits 1 s for a leader that hangs before it asks another node. With a `--for` below 4 s, the command can be ended meanwhile.
+//!
+//! `quorate` forwards SIGTERM, SIGINT and SIGQUIT to the command and its descendants, and SIGHUP, SIGUSR1 and SIGUSR2 to the command alone. It
+//! continues paused processes after the first three, and goes on renewing the lease until all have ended, also if a shell around them ends first.
+//! On Linux a process that ignores the signal counts as left behind instead. On a terminal, the command reads its
+//! input and gets Ctrl-C. If Ctrl-C ends the command, the shell's loop or script ends too.
 
 mod alarm;
 mod guardian;

@@ -19,7 +19,7 @@ use quorate_firmware::{Member, console, say, stack};
 
 type Outputs = List<Output, 112>;
 
-/// The most bytes of stack that each may need. `docs/boards.md` names them.
+/// The most bytes of stack that each may need. `docs/performance.md` names them.
 const TO_START: usize = 8_192;
 const TO_RESUME: usize = 5_120;
 const FOR_A_STEP: usize = 7_168;

@@ -46,6 +46,11 @@
 //!
 //! An invalid file is refused before the node starts. The error is one line that names the place and says
 //! what to do. A key that is valid but has no effect on this kind of node is named in the log when the node starts.
+//!
+//! A file may have what editors make of it: UTF-16, no-break spaces, typographic quotes, capital letters in keys, and numbers in quotes.
+//!
+//! In `data`, a leading `~` means the home folder. There is one exception: if a folder with the name `~` stands beside the file and holds a node's
+//! data, the node keeps using it. Write `./~` to name such a folder.
 
 #![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]

@@ -2,6 +2,18 @@
 //!
 //! A member whose state has changed sends its [trail](Trail) to the others, who compare the marks at equal entries. The result only
 //! informs operators: no member knows which replica is right, and a liar can send any trail.
+//!
+//! The hashes ignore the order in every collection, so a `HashMap` or a `HashSet` raises no alarm. Their cost is bounded, so of a longer
+//! collection only the length counts:
+//!
+//! | hash of | taken | items of a collection that count |
+//! |---|---|---|
+//! | a response | for each command | 4 |
+//! | the state | with each message | 256 to 4,096, by the load |
+//! | the state | once in 4,096 entries; once in 262,144 | 1,024; 65,536 |
+//!
+//! To compare more, keep a hash up to date in `apply`, and return it from `digest`. Of a database without `digest`, and before a raise,
+//! only the responses are compared. A member that lies can cause a false alarm about itself.
 
 use crate::logging::{Level, Line};
 use crate::service::vitals::{Mark, StateHash, Trail, Vitals};

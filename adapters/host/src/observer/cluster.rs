@@ -2,6 +2,12 @@
 //!
 //! It remembers only the nodes that are silent and the groups that lack a leader, so an idle group costs it nothing. It needs a
 //! [`Census`] only when an operator asks, or when one of these or the placements have changed.
+//!
+//! Both kinds of cluster describe their groups to one observer. Its *census* (`host/src/wire/census.rs`) is the
+//! only place that judges a group: the log, the metrics, the page and the commands show it.
+//!
+//! A node that lies or is cut off can give a wrong answer. The commands and the page therefore sort the nodes' answers by how many replicas
+//! run in each, and use the median.
 
 use super::health::STALL;
 use super::{AGAIN, Durations, EventLog, Survey};

@@ -1,4 +1,13 @@
 //! What goes into a server, and what comes out. A runtime only passes these values on, so most of them show no content.
+//!
+//! | output | what the runtime does | what goes back as input |
+//! |---|---|---|
+//! | `Connect(dial)` | opens a TCP connection, and makes a `Stream::dialed` for it | what `Stream::connected` adds |
+//! | `Order(id, order)` | passes the order to that connection's `Stream::obey`, if it still exists | |
+//! | `Run(job)` | runs the job on a thread that may block | the result of `Job::run` |
+//! | `Accept` | accepts connections again, after it has reported `Input::not_accepted` | what `Stream::accepted` adds |
+//! | `Log(line)` | logs the line | |
+//! | `Stopped(how)` | closes its listeners, and ends | |
 
 use super::disks::{Durable, LogJob, Written};
 use crate::group::Stopped;

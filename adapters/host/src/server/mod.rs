@@ -8,6 +8,11 @@
 //! 3. It passes all [`Input`]s to [`Server::step`], and does what the [`Output`]s say, until one says that the node has stopped.
 //!
 //! `quorate-std`, `quorate-tokio` and the simulator are such runtimes. The example `own_runtime` of `quorate-std` is a complete one.
+//!
+//! **Rejected designs**
+//!
+//! - *Syncing on the thread that reads a socket.* One client gets a tenth more answers. But a leader whose disk hangs would go on sending
+//!   heartbeats and serve no client.
 
 pub(crate) mod builder;
 mod connections;

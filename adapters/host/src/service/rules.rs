@@ -14,6 +14,13 @@
 //!
 //! A node begins every log with rules 1, whatever number its state machine was made with. The number then comes from the
 //! log and the snapshots alone, so it is the same on all members.
+//!
+//! Until the raise, everything that travels in the log or is stored has the form that the older program reads.
+//!
+//! **Rejected designs**
+//!
+//! - *Decrees about the rules number as separate requests to the council.* One liar could put its decree into the order while a correct
+//!   member still runs a program that cannot read it.
 
 use super::Service;
 use quorate::StateMachine;

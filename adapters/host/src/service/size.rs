@@ -1,4 +1,23 @@
 //! How long the requests of clients may be, and the words of each refusal.
+//!
+//! Each node applies its own `max_command_bytes` to the commands that clients send to it, also while it does not lead. So give all nodes the same. A member takes every entry
+//! that its leader has accepted, so you can change the value node by node, and lower it while the log has longer commands.
+//!
+//! The setting does not count for signed requests, and a Byzantine group has no such key. Correct members must agree on which requests are valid,
+//! and each holds a window of batches for every member that may lie. In a hybrid group, store long data with a normal
+//! command, and sign its hash.
+//!
+//! A type that implements `StateMachine` itself must override `weight` for commands above 16,000 bytes, because Raft fills its messages by
+//! that function. A node refuses such a command unless it weighs from half of its size to 1 MiB. An `Application` needs nothing.
+//!
+//! | where commands are | at most | when that is reached |
+//! |---|---|---|
+//! | a connection that has not sent its hello | 1 KiB | it is closed |
+//! | requests above 16,000 bytes that a node is reading, of all clients together | 8 MiB | further ones wait in their sockets, in order. A client has 5 s once it is its turn. Short requests of other connections do not wait |
+//! | in front of the log of a group | 16 MiB | the client is asked to try again |
+//! | in the leader's log, and not committed | 64 MiB | the same |
+//! | on their way to one follower | 16 MiB | the leader waits for it |
+//! | in the log, and applied | 64 MiB, or 16 MiB for each of many groups; the size of the last snapshot, if that is more; at least 32 MiB near the limit of the state; twice as much while a follower receives a snapshot | the node takes a snapshot. A hybrid group ends two epochs for that |
 
 use super::Service;
 use crate::wire::frame::{self, MOST_REQUEST};

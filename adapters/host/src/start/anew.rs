@@ -1,5 +1,12 @@
 //! Begins a new cluster on the disk of one node: from backups of groups, or from what the node still has. Other nodes join it with empty
 //! data folders. Until it has run, the node waits while a node of its file, or of the lost cluster, runs in another cluster.
+//!
+//! A backup of a cluster saves all groups, one after the other. Each file is the backup of a single group, so a group can move between a cluster and nodes of its own.
+//! The file `cluster.json` beside them has the groups, the removed numbers and the replication factor. A folder takes the backups of one cluster only.
+//!
+//! - `recover` merges the changes that its node has taken without a quorum. After `--into`, run `quorate data merge` for each former data folder.
+//! - Before its first run, the node waits while a node of its file, or after `recover` a former node, runs in another cluster. It cannot know of one that is stopped or cut off.
+//! - A group keeps the 1,024 sessions that were used last. The new cluster has the replication factor of the former one.
 
 use super::cluster::{FOLDER, LIMITS, recover};
 use crate::config::cluster::{Config, NODES};

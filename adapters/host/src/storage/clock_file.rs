@@ -6,6 +6,23 @@
 //! - A member of a Raft group counts the time since its last entry only if the boot time has not changed since.
 //! - A member of a hybrid group must have the same time as the others. It holds the time back by the size of the step, as if it had seen
 //!   it. After a reboot that size is unknown, so the member is in doubt until others have told it the time (C24).
+//!
+//! | since the last entry | Raft group or cluster | hybrid group or cluster |
+//! |---|---|---|
+//! | only the processes have restarted | the outage counts | the outage counts |
+//! | the clocks were set too | the time goes on from the last entry | the outage counts, and the step does not; outside Linux as after a reboot |
+//! | the computers have rebooted | the time goes on from the last entry | the time goes on from the last entry |
+//!
+//! If the time goes on from the last entry, each lease lasts as long again as it had left then. The same happens if a rebooted Raft member
+//! is elected before it has heard a leader, and after any outage if a follower's clock is always ahead by more than 250 ms.
+//!
+//! A hybrid member that has rebooted, or is new, takes no normal commands until `f + 1` others have told it the time. That takes one round
+//! trip, and `quorate status` says that it waits. If too few others know the time, the group ends two epochs and goes on from its last entry.
+//! This needs rules 7. With lower rules a hybrid member trusts its wall clock after a reboot.
+//!
+//! A data folder that stores no boot time yet cannot show a step. So the wall clock counts at the first start after a restore, and at the first
+//! one after an upgrade from version 0.1.1 or earlier. A host that stores the log by itself must call `Replica::trust_wall_clock_since` or
+//! `Group::with_time_in_doubt`.
 
 use super::platform::{Platform, read_file, replace_file};
 use super::sealed;

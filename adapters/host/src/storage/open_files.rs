@@ -1,4 +1,6 @@
 //! How many files the process may open for connections.
+//!
+//! 64 files stay free for the disk and for connections to members. Each of a hybrid node's two ports may use half of the remaining files.
 
 use rustix::process::{Resource, getrlimit};
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -10,6 +10,8 @@
 //! is [long](SharedLog::stale), its host writes the groups that need the oldest segment anew, at the end of the log.
 //!
 //! A group that was removed has a last record that says so. It supersedes all others of the group.
+//!
+//! A record says from which segment on the log is needed, so that a lost segment is not taken for a removed one.
 
 use super::asides::{self, Asides};
 use super::store::{self, DiskFailed, Done, OpenError};

@@ -1,5 +1,15 @@
 //! Changes that a node has taken without a quorum, and that no leader will ask it for: it has left its group, or the group has begun
 //! anew.
+//!
+//! | what happened | what to do |
+//! |---|---|
+//! | the node was removed or evicted | start it once more. `quorate serve` learns that it has left, gives its changes to the group, and ends |
+//! | that failed, or the node is part of your own program | stop it, and run `quorate data merge --config FILE --nodes A,B,C` with its file. For a state machine of your own, use `quorate_host::storage::unmerged::Unmerged`. For an `Application`, send its `application_commands` with a `Client` |
+//! | the group was recovered | `quorate recover` merges the changes of its own node. Run `quorate data merge` for each other node before you empty its folder |
+//!
+//! `data merge` may be repeated. A restored group keeps each value of its backup that only the lost part of the log has replaced or deleted.
+//! It also keeps one if the node has forgotten whether it or that log has deleted it.
+//! With TLS the command needs the node's certificate, or one with the role `administer`.
 
 use super::backup::{self, Backup, Error};
 use super::divergence::{self, kept};

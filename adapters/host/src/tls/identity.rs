@@ -1,4 +1,18 @@
 //! The files of an identity. Replaced files are noticed, and the end of a node's certificate is announced.
+//!
+//! A node verifies its own certificate as its peers do. An invalid certificate never replaces a valid one.
+//!
+//! `quorate check` exits with 2 if others would refuse the certificate: for its dates, its authority, its names or its key usages. A node starts
+//! with such a certificate, warns, and waits for a better one. A node does not start if it cannot read the files, or if the key does not
+//! belong to the certificate. For a member that `quorate council serve` runs, give `check` the same `--identity`.
+//!
+//! | mode of a file with a private key | TLS | votes and critical commands |
+//! |---|---|---|
+//! | 0600 or 0400 | accepted | accepted |
+//! | its group has access, such as 0640 or 0660 in a Kubernetes pod with `fsGroup` | a warning | a warning |
+//! | all users have access, such as 0644 | a warning | refused |
+//!
+//! `quorate keys` keeps the owner, group and mode of a file that it renews, unless all users had access.
 
 use super::file::warn_if_shared;
 use super::loaded::{Loaded, Texts};

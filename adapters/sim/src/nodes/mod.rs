@@ -19,7 +19,7 @@
 //! | N11 | no move of a replica lowers the number of faults that its group tolerates |
 //!
 //! A lying leader can forge normal commands, so with a liar N1 holds only for critical commands, and N2, N3 and N8 do not hold. At most one node of a group has a
-//! damaged data folder at a time. `docs/simulator.md` lists the faults.
+//! damaged data folder at a time. This crate's `README.md` lists the faults.
 //!
 //! [`application`] runs your own state in these nodes.
 

@@ -1,4 +1,13 @@
 //! How far a watch has come, in a form that its reader can store.
+//!
+//! - If the cursor is one of another group, the watch reports `forgotten` and continues in this group. That happens after a group was
+//!   restored, recovered or made anew. A cursor has a checksum of its change, so the watch also notices a group that has the same
+//!   identity or none. The cursor of `forgotten` has no checksum: there the watch only checks that the same entry has changed a lease.
+//!
+//! An index is a cursor too, and means "after all changes of that log entry". It says less in two ways. One entry can end several
+//! leases, so a reader that stopped between them misses the rest. And an index names no group, so the watch notices another group only
+//! if that group's log is shorter, or begins later. With `--council` the watch does not learn the length of the log, so it reports `forgotten`
+//! if neither that entry nor a later one has changed a lease.
 
 use quorate::codec::digest;
 use quorate::id::Index;

@@ -5,6 +5,25 @@
 //! | Raft | by the request of a [`NewMember`] | by [`admin::leave`](super::admin::leave) |
 //! | Raft and PBFT | by the operator, with a `MemberChange` | the same |
 //! | PBFT alone, or one of many | never: see `FIXED_COUNCIL` and `FIXED_CLUSTER` | never |
+//!
+//! In a hybrid group:
+//!
+//! - The new node's configuration has the group's `operator` and clients, its own `[[member]]`, and those of the founders or of the
+//!   present members. It trusts these keys, and not the node that it asks. Prefer the present members: more than `f`
+//!   stolen keys of the founders could deceive the node, and nodes keep only the proofs of the last 256 changes.
+//! - A node or a handle believes a change if more members that it trusts have signed it than may lie. Then it trusts the new members, and
+//!   checks the next change. So a member that was away catches up while one of the members that it knew still runs.
+//! - A member compares its proofs of earlier changes with those of the others, and takes those that it lacks.
+//! - `remove_member` refuses while so many of the other members are silent that they would have no quorum. Remove those first.
+//! - A new member counts for the quorum at once. So `add_member` refuses while the group would have no quorum of nodes that answer. If a
+//!   member is down, start the new node with `Node::join` first. `add_member` also refuses if that node would not believe the members.
+//! - `add_member` and `remove_member` refuse if the handle's configuration has other ids than the members have.
+//! - A handle remembers the newest members. It goes on when all members in its configuration have left, if it has sent requests meanwhile.
+//! - A node that knows of its removal refuses mergeable commands. The group does not merge what a node has taken without a quorum
+//!   and has not handed in before its removal.
+//! - The group's list decides ids and keys. An address in a node's configuration counts before the listed one.
+//! - A critical command that is under way during a change takes effect once. Members keep its answer in memory for the next council. So its outcome
+//!   is unknown only if too many of them were restarted or replaced meanwhile.
 
 mod change;
 mod known;

@@ -9,6 +9,15 @@
 //! A client of a hybrid group that has the proof that all members which it knew have left begins anew.
 //!
 //! A node that does not know the question cannot be checked, and is used.
+//!
+//! - A client takes the identity of the first node that answers. The HTTP port of a node takes it from that node, and so does the
+//!   handle of a node in your service.
+//! - On each new connection the client asks the node for its identity. That takes one round trip. It sends no request to a node of
+//!   another group.
+//! - The answer lists the members with their present addresses. When a node does not answer, the client also tries these. So a client
+//!   that keeps sending requests follows its group to new machines.
+//! - If all nodes have another identity, each request fails with `belongs to another group with the same number`. The group was then
+//!   restored or made anew: treat the client's leases as lost, and start the client again.
 
 use super::Trouble;
 use crate::config::hybrid;

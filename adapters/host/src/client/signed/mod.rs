@@ -16,6 +16,20 @@
 //!
 //! Members of the first release send answers without a name, and no answer to the question for the last number.
 //! While a group is upgraded, the client accepts such answers, of which one of `f + 1` is correct.
+//!
+//! The group holds one request of each client ID. For more, list the same key under several IDs in the files of all members.
+//!
+//! A request that exceeds the limit is refused at once, with `NoAnswer::Busy`. Each other one has exactly one outcome: its
+//! answer, or that it is unknown whether it took effect. Requests that are under way at the same time take effect in any
+//! order.
+//!
+//! `Client::new` opens connections for each ID. With `Client::multiplexed`, up to 64 IDs share one connection to each member, and their
+//! requests share signatures. That raises the requests a second.
+//!
+//! Several programs can use one client's key, also at the same time. Each command takes effect once, and each program gets its
+//! own answers. A command whose outcome a program did not learn in time may have taken effect. Each start of a blocking client
+//! should begin at a number above all that its key has used, for example the time in microseconds. If the members know a
+//! higher one, the client counts on from there.
 
 pub(crate) mod batch;
 pub(crate) mod fit;

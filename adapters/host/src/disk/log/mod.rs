@@ -60,6 +60,11 @@
 //! or mark has reached the disk. The last segment cannot tell that it is the last one, but the one before it
 //! says that it has a successor. So a lost last file is detected unless a rebase created it and a crash kept
 //! the older files, or a crash came between its creation and that record.
+//!
+//! # Errors of the disk
+//!
+//! - A failed sync stops the node and is never tried again: a second sync may report success for bytes that the first one lost.
+//! - Only opening and listing are tried again, for ten seconds, if the error passes by itself: they have changed nothing.
 
 #![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]

@@ -7,6 +7,43 @@
 //! Which groups exist is the state of a group itself, the [`directory`]. So groups can be created and removed through
 //! any node, and nodes that were down learn of it. From rules 6 on the directory also keeps a map of the nodes, and of the groups
 //! that each one has. Until then all nodes of the configuration file have all groups. [`known`] tells how nodes notice that one of them has lost its data.
+//!
+//! - A founder of a cluster votes only after *every* other one has accepted it: only then does none remember an earlier folder.
+//! - The leader of the directory plans the moves, and the log only checks them. A node stores its copy of the map before it acts on it.
+//! - A message names the epoch of its group's placement, so a replica that returns to a node is never taken for the earlier one.
+//! - With one replica of each group, a node whose data folder is a copy starts only with `--accept-copy`: no other node can check it.
+//! - A group's log has at most 2,048 entries in memory, and it makes a snapshot after half of them, or after 16 MiB.
+//! - A data folder has either many groups or a single one. To move a lease table into a running cluster, create a group and acquire the leases there.
+//! - A group is idle only while all its members answer. So while a node is down, each of its groups sends heartbeats, until the node
+//!   returns or has left.
+//! - If a leader restarts faster than the others notice, its idle groups may have no leader for about a second.
+//! - **Network.** All messages of one turn of the event loop to one node are one frame.
+//! - **Elections.** When a thousand groups lose their leader at once, one surviving member of each asks for votes first, and the
+//!   others wait. So votes are rarely split.
+//! - **Leaders.** The map names a *home* for each group, which leads it if it can. A node that has joined or returned gets its share
+//!   after 5 s.
+//! - The failure detector pings each node about 10 times a second. In a cluster of more than eight, gossip takes the place of most pings.
+//!
+//! The cluster refuses to let a node leave if fewer nodes than `replication_factor` would stay. It evicts a node only if so many
+//! others answer, and if no node reaches it or its disk hangs. The data folder of a node that has left is never accepted again: to return, the node joins with an empty one. A node that
+//! was evicted while it was down ends when the others tell it so. If all nodes that it knew have left too, it waits; stop it.
+//!
+//! A node may move to another address: change `listen`, and `advertise` or its own `[[member]]`, and start it again. It tells the others,
+//! and they tell each other by gossip, also while the directory has no majority. If it knows none of their present addresses, give it
+//! one with `--join`.
+//!
+//! Nodes compare their clocks once a second, and less often in a cluster of more than eight. If two differ by more than 250 ms, the logs and `quorate status` name them. A node whose
+//! clock differs from those of a majority is not ready, campaigns after the others, and is handed no leadership.
+//!
+//! Without a quorum:
+//!
+//! - The age of an answer counts from the last entry of the group, because an idle group sends no heartbeats.
+//! - If a replica moves away before its changes are merged, the node keeps them and gives them to the group later. It remembers
+//!   the answers of its last 256 such replicas, for clients that repeat a change.
+//! - A node that has left or was evicted gives its changes to their groups when it learns of that, and ends. If that fails, or the node does
+//!   not start, run `quorate data merge --config FILE --nodes A,B,C`. In a program of your own, use `start::unmerged::in_cluster`.
+//! - The changes are in the node's one log. So a full disk stops the node.
+//! - The metrics `quorate_degraded` and `quorate_degraded_overdue` count the groups that a client has asked for a change without a quorum.
 
 pub mod admission;
 pub(crate) mod alone;

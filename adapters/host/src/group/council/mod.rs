@@ -14,6 +14,31 @@
 //! [`Caller`](crate::client::signed::Caller) is the client.
 //!
 //! The [`signing`](crate::signing) module describes in which order signatures are checked, stored and used.
+//!
+//! - Hosts identify a connection before they read anything else: the listener sends a random number, and the peer signs it.
+//!   A client's connection may carry the requests of other client IDs only if these have the same key (`Access::quota_for`).
+//!
+//! # Memory
+//!
+//! Everything that a peer can make grow has a share for each peer. With `n` members and a window of `W` positions:
+//!
+//! | collection | bound | server, n = 4, W = 256 | board, n = 7, W = 16 |
+//! |---|---|---|---|
+//! | positions | `W`, each with `2n` votes | 153,600 bytes | 13,952 bytes |
+//! | view-change messages | `n`, each with `W` claims | 65,920 | 7,728 |
+//! | checkpoints | `n` | 224 | 392 |
+//! | status messages answered | `n` | 64 | 112 |
+//! | requests watched | `REQUESTS` | 57,344 | 896 |
+//! | the host's frames | 48 MiB each way for each member, 1.1 MiB for each of 256 connections of clients (16 MiB if several IDs share it) | 570 MiB without shared connections | |
+//! | the host's requests beyond those watched | one of each of 4,096 clients, signed and decoded | 128 MiB | |
+//! | the host's payloads | `(n + 4)W` of 256 KiB | 512 MiB | |
+//! | the host's answers, for clients that ask again | 4 KiB of each of 4,096, and the newest 64 MiB of longer ones | 80 MiB | |
+//! | the host's executed requests, by name, with their answers of up to 128 bytes | 64 of each of 4,096 clients | 160 MiB | |
+//! | the host's evidence files | 8 about each member | 2 MiB on the disk | |
+//! | the host's states | `n + 5`, and one that is being fetched, of at most 256 MiB | with states of 16 MiB: 160 MiB | |
+//!
+//! `Pbft::held` counts what peers made a member hold, and `Config::most_held` is its bound, `3nW + 3n`. The simulator compares
+//! them after every step.
 
 mod beginning;
 pub(crate) mod member;

@@ -3,6 +3,14 @@
 //! A client says in the [number](crate::wire::degraded) of its request that it accepts an answer without a quorum. The reply says how old the
 //! state is. Changes that a node has taken without a quorum are in the subfolder `aside` of its data folder, until the log of
 //! the group contains them.
+//!
+//! - A limit refuses a change before it is acknowledged. A merge is taken beyond the limit.
+//! - A restarted member does not know which entries of its log are committed. Hosts save the last applied entry as a hint, and return to
+//!   it if they find no quorum. The member takes changes only from a state with all its earlier ones. So when its records are removed,
+//!   the host stores the entry that it has applied.
+//! - The age of an answer counts from a moment at which the state was certainly current (`host/src/group/raft/driver/age.rs`).
+//! - A client asks a node for an answer of its own only while every attempt at the change was refused (`host/src/client/session/anyway.rs`).
+//! - If the disk is too full for such a change, the node refuses it, and takes changes again when there is room.
 
 mod alone;
 mod merges;

@@ -17,6 +17,27 @@
 //! - **K9** After a start, a replica does not run while `f + 1` nodes say that its group has a later life, or may be about to:
 //!   `RollCall::clearance` in the server.
 //! - **K10** A member takes no key that the directory has replaced, even if its group still lists it: `Tables::overrules`.
+//!
+//! **Scheduling**
+//!
+//! - **Idle groups** send nothing and have no timer. That is safe: a leader gains nothing by it that it would not gain by empty heartbeats. A
+//!   follower wakes when it gets a request, or when its leader's node is silent. A group also becomes idle while up to `f` members are silent.
+//! - **Overload.** At most 16 idle groups of a node begin a critical command at a time, and the others wait in line. While more councils
+//!   have work, their timeouts grow in proportion. So overload causes few changes of view. The council of a group without a quorum rests.
+//!   Requests of one other node start work in at most 32 groups at a time.
+//! - **Leaders** are spread again after replicas have moved, and 5 s after a node has returned. That time doubles with each further return, up to
+//!   320 s, so a liar cannot keep pulling its groups back.
+//! - **Primaries** change after a minute as in a single group, but only at every 32nd position. So idle groups keep theirs.
+//! - **Batches.** On a busy node, PBFT's primary waits for the reports of all members, and orders them at one position with the command. It
+//!   waits for at most a tenth of its timeout.
+//!
+//! While several groups have requests, they share 256 of them in one turn of a node, and each takes at least 16.
+//! The node waits between its turns only if more than four groups have work, or if one waits to ask for votes.
+//!
+//! A client of critical commands has one connection to each node, for all groups. It believes the members of a group only if `f + 1` members
+//! of the directory have signed them. The number of a removed group is never used again, because its old signatures would count.
+//!
+//! The directory remembers the last 16 addresses that each node has left.
 
 pub(crate) mod annex;
 pub mod directory;

@@ -3,6 +3,34 @@
 //! A node is *alive* while its event loop takes turns: see [`Pulse`](crate::clock::Pulse). It is *ready* while it can store and its group takes
 //! writes: see [`Readiness`]. A quiet node knows neither whether its disk works nor whether the others answer. So it finds
 //! out when it is asked, and its first answer may be [`Readiness::Checking`].
+//!
+//! `/livez` asks no other node, and opens no connection to the node's own port. It also answers 200 while the node reads its log or
+//! waits to join. The body of a 503 from `/readyz` says why:
+//!
+//! | the body says | what is wrong |
+//! |---|---|
+//! | `the disk has not finished a write` | a write has waited for the disk for 5 s |
+//! | `the disk takes no write` | the data folder is full, read-only or damaged |
+//! | `the clock of` | the node refuses entries because a clock is wrong |
+//! | `knows no leader` | the node is cut off, or the group has no quorum |
+//! | `has committed none of the entries` | entries have waited for a quorum for 5 s, although there is a leader |
+//! | `the council has ordered none` | critical commands have waited for 5 s |
+//! | `left to apply` | the node has not applied more than 1,000 committed entries |
+//! | `confirms no read` | the node does not reach the leader, or that got no answer from a quorum within 3 s |
+//! | `is out of reach` | in a cluster: a node that leads groups answers the others, but not this one within 3 s |
+//! | `a write needs` | too few voters can store; the body has the reason of one of them |
+//!
+//! A quiet node does not know whether its disk works. So for `/readyz` and `/metrics` it writes and syncs a file of 5 bytes in its data
+//! folder, at most once a second. The answer waits for that write, for 5 s at most. The node also asks the other voters to do so, and waits
+//! until a quorum has succeeded.
+//!
+//! A member of a PBFT group is ready if all of this holds:
+//!
+//! - Its disk takes a write within 5 s.
+//! - A quorum answers its pings within 3 s. An idle member pings only when it is asked over HTTP, and the others answer only if their
+//!   disks take a write.
+//! - It knows the primary. A member that has left a view alone, for example while its disk hung, waits until the others reach its view.
+//! - It has at most 1,000 committed positions left to execute.
 
 mod check;
 mod probe;

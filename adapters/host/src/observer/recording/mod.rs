@@ -26,6 +26,9 @@
 //!
 //! A replay has to begin at the start, so no part of a recording can be dropped to make room. Instead a
 //! recording has a size limit and ends there.
+//!
+//! Only a node with one Raft group can be recorded. It does nothing else while it makes a snapshot. That takes about half a second with a
+//! million leases, so set `election_timeout_ms` to 2000 or more for such a table.
 
 mod digester;
 pub mod file;

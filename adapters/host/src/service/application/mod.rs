@@ -2,6 +2,15 @@
 //!
 //! [`Counter`], [`Register`] and [`Set`] are fields that nodes can change without a quorum, and [`laws`] tests a `merge` of your own.
 //! The crates `quorate-tokio` and `quorate-std` export this module as `application`.
+//!
+//! `due` returns a time and a command, such as the end of the oldest reservation. A node asks after each command, so it must be quick. The leader proposes that command once the time has passed,
+//! also after a restart. The command may arrive twice or too late, so `apply` must check it, and must change what is due. With PBFT alone,
+//! members apply one such command before each later request.
+//!
+//! - The state machine names the class of each command. A replica of a hybrid group applies a critical one only if PBFT has ordered it.
+//! - An application's version rises with the questions, decrees and command of the rules number. Until then its state is stored in the former
+//!   form, and the raise drops what that form leaves out (`forms.rs`).
+//! - After a panic of `apply` the entry counts as not applied, and the state gives no response, answer or snapshot (`hosted.rs`).
 
 mod fields;
 pub(crate) mod former;

@@ -13,6 +13,20 @@
 //!
 //! [`quorate::pbft::statement`] defines the signed bytes. They contain everything that the other fields say, and a file whose
 //! fields differ from them proves nothing.
+//!
+//! An evidence file is a JSON object:
+//!
+//! | field | content |
+//! |---|---|
+//! | `format`, `version` | `"quorate evidence"`, 1. A later version has another number |
+//! | `group`, `member`, `key` | the number of the group, the slot of the liar, and its public key |
+//! | `statement` | what the member has said twice: `prepare`, `commit`, `checkpoint`, `view-change` or `new-view` |
+//! | `view`, `position` | what it was about, as far as the statement has them |
+//! | `statements` | twice `signed`, the signed bytes, and `signature`, the Ed25519 signature of the member |
+//!
+//! Keys, bytes and signatures are in hexadecimal digits. The signed bytes contain all that the other fields say, in the order
+//! that `quorate::pbft::statement` defines. So any program that
+//! knows Ed25519 can check a file.
 
 pub(crate) mod member_keys;
 mod statement;

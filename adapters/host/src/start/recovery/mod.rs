@@ -1,4 +1,6 @@
 //! Takes the backup of any kind of group, and begins a new group with one or with what a node still has. All of this blocks.
+//!
+//! These calls are rare. On tokio they run with the client of `quorate-std`, on threads that the service does not share.
 
 mod kinds;
 pub(crate) mod network;

@@ -17,6 +17,26 @@
 //!
 //! Begin the new group on one node only. Until most nodes of its configuration file are members, a node asks the others, and ends
 //! for good if one of them runs in a group that goes first.
+//!
+//! | the clock of the restore or recovery is | what happens |
+//! |---|---|
+//! | behind the backup or the data folder | the command refuses |
+//! | more than 250 ms ahead of the clock at the first start | the node refuses to start |
+//! | more than 10 minutes behind the clock at the first start | the node warns, because that clock may be ahead |
+//! | ahead, and is corrected after the group has run | each node warns when it starts; restore no backup until the time in the warning has passed |
+//!
+//! If the clock is wrong at the first start, and is not behind the data or the restore, the node cannot know it. Tokens can fall then.
+//!
+//! What `quorate lease limit` and `quorate data limit` have set is part of the state, and the new group keeps it.
+//!
+//! `sessions` and `leases` come from the node's configuration file, so leave the file as it was. Nodes that join need the same values, or the
+//! members refuse them. Boards cannot join.
+//!
+//! A backup has a checksum, and is not encrypted. It keeps the mode of the file that it replaces, and its owner and group as far as the user
+//! may set them. If the group cannot be kept, the new one gets no more access than all users.
+//!
+//! A group without a quorum gives no backup. If its majority is lost for good, shut a remaining node down, open its database, and pass that to
+//! `storage::backup::export_database`. That backup has what the node has applied.
 
 mod begin;
 mod database;

@@ -1,4 +1,8 @@
 //! Documents with changes that the group can no longer merge. Each stays in a file of the data folder until the operator removes it.
+//!
+//! A group tells 128 nodes apart that have ever taken changes. Beyond that it stops counting the older half of those that were replaced.
+//! It keeps their data, and can no longer merge their changes. A member that still has some logs how many, and stores its document in
+//! `kept-1` to `kept-16`. `data merge` fails until the operator removes that file.
 
 use crate::disk::{self, Disk as _};
 use crate::storage::platform::{Platform, replace_file};

@@ -1,4 +1,9 @@
 //! How the operator adds a client to all groups, changes it, or locks it out.
+//!
+//! If some groups have no quorum, the command changes the others, names these and fails. Each node refuses a former key in these groups too,
+//! as soon as its directory has the change. A node that starts and hears of such a change waits for it, for at most ten seconds.
+//! A new key or holder counts there only when you repeat the command, and the nodes log each minute
+//! that they lack a replaced key. `--group N` changes only one group, and cannot give a client another key than the directory has.
 
 use super::{Operator, Transport, refused};
 use crate::client::session::Failure;

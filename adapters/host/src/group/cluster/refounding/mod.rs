@@ -10,6 +10,15 @@
 //! 5. Positions and terms begin at the present time, so tokens rise and no former log looks newer (`anew::refounded`).
 //! 6. A node that knows its map to be outdated serves no client, so a returning replica grants nothing (`View::lacks_placements`).
 //! 7. The founder takes no write while it lacks a second voter, so its death loses nothing new (`lacks_partner`).
+//!
+//! What an operator sees:
+//!
+//! - Every node deletes its former replica, also one that returns later, and gives the group the changes that it has taken without a quorum.
+//!   To use the replica of a stopped node, run `quorate recover --into FOLDER` there, and restore the file of the group.
+//! - The group begins with one replica. If it should have more, it takes no write until a second one votes. The command returns when the group
+//!   has its replicas, as far as enough nodes run. Its clients need no restart.
+//! - The clock of the founder must agree with those of most nodes that run. If no replica has survived, none can tell whether the clocks were
+//!   set, so the leases of the backup get the time that they had left in it.
 
 pub(crate) mod protocol;
 

@@ -1,5 +1,39 @@
 //! The [`Database`] of a [detached](quorate::replica::detached) replica. Jobs apply commands, answer queries and move states, so none of
 //! that stops the event loop. A [single group](single) has one, and a cluster one for each group.
+//!
+//! - If the host owns the state, the log is compacted only up to what that has made durable (`src/replica/detached`). Any newer state
+//!   replaces a snapshot. A cluster removes a database only after its log (`cluster/databases.rs`).
+//!
+//! A leader takes as many commands as its database applies in about 1.6 s, at least 16, and at most 8 MiB. It takes 1,024 before it has measured
+//! any, and the number halves with each batch when commands become slower. Further ones wait, and beyond
+//! the usual queue their clients are asked to try again. A follower takes no entries while its database lacks 8 MiB of them.
+//! Up to four queries run at a time, beside the commands.
+//!
+//! | limit | |
+//! |---|---|
+//! | free disk, on the sender and on the receiver | at most the size of an export. The receiver's database may also hold both states until it commits |
+//! | kept entries | 1 GiB, or twice the size of the export. Beyond that the node needs a new state |
+//! | the sender keeps an export for a node that has stopped asking | 5 minutes |
+//! | rate | 1 GiB a second. Set `Builder::transfer_rate` below the speed of your network |
+//!
+//! A transfer begins anew if either node restarts. It waits for as long as your `export` takes. The figures `transfer_*` and `database_*` are among the metrics.
+//!
+//! A replica that moves to another node is transferred in the same way. The former node then removes its folder. A node that leaves the cluster may
+//! end before that, so remove its data folder yourself. Take the backup of each group from a
+//! node that has it, and begin a new cluster with `start::anew::restore_databases`. If any database fails, its node stops.
+//!
+//! | limit of a node | |
+//! |---|---|
+//! | jobs on its databases at a time | 256. Only when that many are slow do further ones wait |
+//! | groups that fetch a state at a time | 4. One that makes no progress for a second gives its turn to the next |
+//! | kept entries of each group | 64 MiB, or twice the size of the export |
+//! | commands that wait for a database whose backlog is full | 64. The clients of further ones are asked to try again |
+//!
+//! All groups share the rate of transfers. Each open database has its own cache and files, so give yours a small cache.
+//!
+//! **Rejected designs**
+//!
+//! - *Periodic snapshots of a database.* Any state that is at least as new as the log start will do, so a node exports one only when it is asked.
 
 mod due;
 mod reads;

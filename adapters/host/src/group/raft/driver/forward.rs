@@ -2,6 +2,8 @@
 //!
 //! The leader confirms at once that it has the request. An older program ignores the request, so a follower that gets no confirmation
 //! names the leader to its client instead. The leader may get the request both ways: a node that asks twice gets the same slot.
+//!
+//! With TLS, the member that is asked checks that the certificate has the role `administer`. The leader relies on that check.
 
 use super::{Body, Core, Driver, Io};
 use crate::group::raft_member::Caller;

@@ -11,6 +11,13 @@
 //! 4. A node stores its timeout before it promises it. If it starts with a shorter one, it takes part in no election until the
 //!    stored one has passed.
 //! 5. A leader that has removed itself uses no lease. The only voter that is left would elect itself without a message, despite (4).
+//!
+//! The leader also asks a quorum in these cases:
+//!
+//! - No quorum has answered a heartbeat within the lease. So round trips between members must be shorter than about a third of the timeout.
+//! - The leader is new, hands leadership over, or is replacing a voter. After a transfer has failed, it also waits until the successor has
+//!   acknowledged another entry.
+//! - The leader has not applied all committed entries.
 
 use super::{Core, Driver, Io};
 use crate::group::raft_member::Caller;

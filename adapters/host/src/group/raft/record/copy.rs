@@ -8,6 +8,14 @@
 //! 3. A copy that knows no other member may be from before they joined. So it waits [`ALONE`] for them to connect.
 //! 4. A member that joined after the copy was made may be the only one with an entry. So the answer of a node that has such a member
 //!    counts only once that member has connected, and the copy asks it too.
+//!
+//! A node with many groups asks every other node for the term and the last entry of each group. It takes part in no group until all have
+//! answered and it has the current list of groups. Its folder stays a copy, also after a restart, until leaders have sent it these entries in every
+//! group. After 2 s its log says what it waits for. A node with an older program does not answer: upgrade that node, or use `--accept-copy`.
+//!
+//! A copy first asks all other nodes whether they would accept it. They record nothing of that, so you can stop a copy that waits, and
+//! return to the original folder. Once all have agreed, the log of the copy says so, and from then on they refuse the original.
+//! The consent of a node that has lost its data does not count.
 
 use super::{Founding, GroupRecord, WARNING};
 use crate::disk::origin::IF_NEWEST;

@@ -10,6 +10,12 @@
 //! 2. Neither has taken part, and the other has the newer log. The other waits until this one is silent.
 //! 3. Both have taken part, because they could not reach each other, and the other group works and has the higher [`rank`]. Both
 //!    nodes compare the same ranks, so one group goes on.
+//!
+//! If two groups conflict, these criteria pick the survivor, in this order:
+//!
+//! 1. The lost group, or one that has most nodes of its file as members.
+//! 2. The group with more members.
+//! 3. The group with the higher tokens.
 
 use super::{Ends, Founding, Gone, GroupRecord, NoLink, written};
 use crate::config::Config;
