@@ -150,7 +150,10 @@ impl Signed {
         let nodes =
             Vec::from_iter(config.directory.node.members.iter().map(|it| it.address.clone()));
         if changes {
-            crate::census::watching((&Asker::new(self.identity.clone()), &nodes), run)
+            crate::census::watching(
+                (&Asker::new(self.identity.clone()).patient(self.timeout), &nodes),
+                run,
+            )
         } else {
             run()
         }

@@ -147,8 +147,11 @@ pub(crate) fn replace(node: u64, force: bool, nodes: &Nodes) -> Verdict {
 }
 
 fn list(nodes: &Nodes, json: bool) -> Verdict {
-    let census = crate::census::take(&Asker::new(nodes.identity.clone()), &nodes.addresses)
-        .unwrap_or_default();
+    let census = crate::census::take(
+        &Asker::new(nodes.identity.clone()).patient(nodes.timeout),
+        &nodes.addresses,
+    )
+    .unwrap_or_default();
     let is_sick = |it: &&GroupHealth| it.condition < Condition::Moving;
     census.complaints().iter().filter(|_| !json).for_each(|it| crate::output::tell(it));
     let listed = all(&mut connect(nodes)?);

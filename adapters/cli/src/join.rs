@@ -87,7 +87,7 @@ pub(crate) fn replace(file: &Path, nodes: &[String], timeout: Duration) -> Verdi
             file.display()
         )));
     }
-    let asker = Asker::new(settings.identity);
+    let asker = Asker::new(settings.identity).patient(timeout);
     let mut joining = open(&config).map_err(|it| it.failure)?.ok_or_else(|| {
         let (data, node) = (config.node.data.display(), config.node.id);
         let advice = "serve it, or move it away if it is of no use";

@@ -92,7 +92,7 @@ pub(crate) fn run(command: LeaseCommand) -> Verdict {
                         );
                         return Err(Failure::Usage(line));
                     };
-                    let asker = Asker::new(identity);
+                    let asker = Asker::new(identity).patient(timeout);
                     let members = members::present(&config, &asker, timeout)?.council;
                     asking::connect(&members, asker.identity(), &key, timeout)?
                 }
@@ -154,7 +154,7 @@ impl LeaseClient {
                 return Ok(Self::Hybrid(Box::new(client), None));
             }
             if let Ok(Some(config)) = quorate_host::config::hybrid::Config::load(file) {
-                let asker = Asker::new(group.identity.clone());
+                let asker = Asker::new(group.identity.clone()).patient(group.timeout);
                 let council = members::present(&config, &asker, group.timeout)?.council;
                 let client = asking::connect(&council, asker.identity(), key, group.timeout)?;
                 let unsigned = Unsigned::new(&config, asker, group.timeout)?;

@@ -114,7 +114,7 @@ impl Options {
             return council::change::run(
                 (&wanted, *force),
                 &config,
-                &Asker::new(identity),
+                &Asker::new(identity).patient(self.timeout),
                 &key,
                 *timeout,
             );

@@ -37,7 +37,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::time::Duration;
 
-/// How long a member has to answer that it still runs.
+/// How long a member has to answer that it still runs, and for each step on the way.
+const LONGEST: Duration = Duration::from_secs(30);
 const ONE: Duration = Duration::from_secs(1);
 
 /// The name that stands for standard input or output.
@@ -239,7 +240,7 @@ fn load(file: &Path) -> Result<(Config, StateLimits, Asker), Failure> {
         return Err(Failure::Usage(line));
     }
     let (config, settings) = settings::load(file).map_err(|error| usage(&error))?;
-    Ok((config, settings.state, Asker::new(settings.identity)))
+    Ok((config, settings.state, Asker::new(settings.identity).patient(LONGEST)))
 }
 
 /// What to do if another member runs.

@@ -149,7 +149,7 @@ impl<'a> Node<'a> {
     /// Does what comes before the first start. Only a node of a single Raft group joins before it runs.
     fn prepare(&self) -> Result<(), Ended> {
         let (asker, Flags { join, timeout, .. }) =
-            (Asker::new(self.settings.identity.clone()), self.flags);
+            (Asker::new(self.settings.identity.clone()).patient(self.flags.timeout), self.flags);
         if matches!(self.kind, Kind::Raft) {
             if !join.is_empty() {
                 join::join(&self.config, &asker, join, timeout)?;

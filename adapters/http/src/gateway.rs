@@ -193,7 +193,7 @@ impl Gateway {
                 known: known.clone(),
                 monitor: None,
             }),
-            asker: Asker::new(identity.clone()).sharing(known),
+            asker: Asker::new(identity.clone()).sharing(known).patient(crate::node::LONGEST),
             identity,
             is_bound: false,
             turns: Turns::new(),

@@ -12,9 +12,9 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::task::JoinSet;
-use tokio::time::timeout;
 
-/// How long a node has to answer a question about itself.
+/// How long a node has to answer a question about itself, and for each step on the way.
+pub(crate) const LONGEST: Duration = Duration::from_secs(5);
 pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
 
 /// A node, or why it does not answer.
@@ -77,8 +77,15 @@ pub(crate) async fn rows(
 /// The node beside the gateway, and the members at the addresses that the group knows, with their numbers. A node that has
 /// left is not among them.
 pub(crate) async fn known_nodes(gateway: &Gateway) -> Vec<(Option<u64>, String)> {
-    let members = timeout(PATIENCE, gateway.leases.members()).await;
-    let Ok(Ok(members)) = members else {
+    let members = gateway
+        .asker
+        .members(
+            &gateway.leases.known_group().addresses_after(&gateway.nodes),
+            gateway.group,
+            PATIENCE,
+        )
+        .await;
+    let Ok(members) = members else {
         return gateway.nodes.iter().map(|address| (None, address.clone())).collect();
     };
     let number = members.iter().find(|member| *member.address == *gateway.node).map(|it| it.node);

@@ -14,6 +14,7 @@ use std::net::SocketAddr;
 const NEWCOMERS: usize = 16;
 /// The most clients that are read before a step.
 const CLIENTS: usize = 256;
+const MARK: usize = 1 << (usize::BITS - 1);
 
 /// A socket that makes no system call to find out that nothing has arrived.
 struct Socket {
@@ -51,6 +52,20 @@ impl Write for Socket {
     }
 }
 
+/// How an attempt to connect has ended: with the address of this end. `None` while it goes on, because an event may be spurious.
+pub(crate) fn outcome(tcp: &TcpStream) -> Option<io::Result<SocketAddr>> {
+    let peer = tcp.peer_addr();
+    match tcp.take_error().unwrap_or_else(Some).map_or(peer, Err) {
+        Err(error) if error.kind() == ErrorKind::NotConnected => None,
+        peer => Some(peer.and_then(|_| tcp.local_addr())),
+    }
+}
+
+/// The token of a connection: the low bits of its number, and a mark that sets it apart from the listeners and the waker.
+const fn token_of(id: ConnectionId) -> Token {
+    Token(id.number() as usize | MARK)
+}
+
 struct Connection {
     socket: Socket,
     stream: Stream,
@@ -59,7 +74,7 @@ struct Connection {
     is_ordered: bool,
 }
 
-/// The listeners and the connections. The token of a listener is its place, and that of a connection its number.
+/// The listeners and the connections. The token of a listener is its place.
 pub(crate) struct Sockets {
     registry: Registry,
     /// Each with whether connections may wait there.
@@ -110,17 +125,20 @@ impl Sockets {
     /// Notes which sockets are ready.
     pub(crate) fn wake(&mut self, events: &Events, inputs: &mut Vec<Input>) {
         for event in events {
-            let id = ConnectionId::new(event.token().0 as u64);
-            let Some(it) = self.connections.get_mut(&id) else {
+            let id = match usize::BITS {
+                64 => Some(ConnectionId::new((event.token().0 & !MARK) as u64)),
+                _ => self.connections.keys().copied().rfind(|it| token_of(*it) == event.token()),
+            };
+            let Some((id, it)) = id.and_then(|id| Some((id, self.connections.get_mut(&id)?)))
+            else {
                 self.listeners.get_mut(event.token().0).into_iter().for_each(|it| it.2 = true);
                 continue;
             };
             it.socket.is_shut |= event.is_read_closed() || event.is_error();
             it.socket.is_readable |= event.is_readable() || it.socket.is_shut;
             if it.stream.is_connecting() {
-                let tcp = &it.socket.tcp;
-                let failure = tcp.take_error().unwrap_or_else(Some);
-                it.stream.connected(failure.map_or_else(|| tcp.local_addr(), Err), inputs);
+                let Some(outcome) = outcome(&it.socket.tcp) else { continue };
+                it.stream.connected(outcome, inputs);
             }
             if !mem::replace(&mut it.is_ready, true) {
                 self.ready[usize::from(it.stream.is_of_member())].push_back(id);
@@ -196,8 +214,7 @@ impl Sockets {
     }
 
     fn add(&mut self, mut stream: Stream, tcp: io::Result<TcpStream>, inputs: &mut Vec<Input>) {
-        let (token, both) =
-            (Token(stream.id().number() as usize), Interest::READABLE | Interest::WRITABLE);
+        let (token, both) = (token_of(stream.id()), Interest::READABLE | Interest::WRITABLE);
         match tcp.and_then(|mut tcp| self.registry.register(&mut tcp, token, both).map(|()| tcp)) {
             Ok(tcp) => {
                 stream.configure(&tcp);

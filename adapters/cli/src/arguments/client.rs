@@ -29,7 +29,7 @@ pub(crate) struct Group {
 impl Group {
     /// Asks the nodes, over TLS if there is an identity.
     pub(crate) fn asker(&self) -> Asker {
-        Asker::new(self.identity.clone())
+        Asker::new(self.identity.clone()).patient(self.timeout)
     }
 }
 

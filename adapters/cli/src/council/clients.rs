@@ -87,7 +87,12 @@ pub(crate) fn run(change: Change) -> Verdict {
     let mut operator =
         match super::asking::in_cluster((&config, group), identity.as_ref(), &key, timeout)? {
             Some(client) => client,
-            None => as_operator(&load(&config, "clients")?, &Asker::new(identity), &key, timeout)?,
+            None => as_operator(
+                &load(&config, "clients")?,
+                &Asker::new(identity).patient(timeout),
+                &key,
+                timeout,
+            )?,
         };
 
     let listing = Listing::new(

@@ -129,11 +129,15 @@ pub(crate) fn run(command: Council) -> ExitCode {
             ));
         }
         Council::Status { config, key, identity, timeout, json } => {
-            status::run(&config, &key, &Asker::new(identity), timeout, json)
+            status::run(&config, &key, &Asker::new(identity).patient(timeout), timeout, json)
         }
-        Council::Members { ids, force, config, key, identity, timeout } => {
-            change::run((&|_| ids.clone(), force), &config, &Asker::new(identity), &key, timeout)
-        }
+        Council::Members { ids, force, config, key, identity, timeout } => change::run(
+            (&|_| ids.clone(), force),
+            &config,
+            &Asker::new(identity).patient(timeout),
+            &key,
+            timeout,
+        ),
         Council::Client(change) => clients::run(change),
         Council::Key { file } => show_key(&file),
     })

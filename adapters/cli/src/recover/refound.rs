@@ -49,8 +49,10 @@ pub(super) fn run(
     (group, backup): (GroupId, Option<&Backup>),
     stopped: &[NodeId],
 ) -> Verdict {
-    let (asker, waiting) =
-        (Asker::new(nodes.identity.clone()), Waiting::show("waiting for the group to begin anew"));
+    let (asker, waiting) = (
+        Asker::new(nodes.identity.clone()).patient(nodes.timeout),
+        Waiting::show("waiting for the group to begin anew"),
+    );
     let mut connections = Connections { asker, timeout: nodes.timeout, began: Instant::now() };
     let done = refound(&mut connections, (&nodes.addresses, random()), (group, backup), stopped);
     drop(waiting);

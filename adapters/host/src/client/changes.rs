@@ -123,6 +123,12 @@ impl Tracker {
         (self.nodes.first().map_or("", String::as_str), self.group, self.within.min(longest))
     }
 
+    /// That time is for each step. This one is for all.
+    #[must_use]
+    pub const fn timeout(&self) -> Duration {
+        self.within
+    }
+
     /// The frames of three requests. Send each when the one before is answered.
     ///
     /// # Errors

@@ -195,11 +195,12 @@ fn divergence(file: &File) -> (&'static str, bool) {
 }
 
 /// The keys outside of `[consensus_group]` that only a group with lying members uses, and whether the file has each.
-fn for_liars(file: &File) -> [(&'static str, bool); 4] {
+fn for_liars(file: &File) -> [(&'static str, bool); 5] {
     let members = || file.member.iter().map(Spanned::get_ref);
     [
         ("[[client]]", !file.client.is_empty()),
         ("council", members().any(|it| it.council.is_some())),
+        ("council_listen", file.node.get_ref().council_listen.is_some()),
         ("key", members().any(|it| it.key.is_some())),
         ("removed", members().any(|it| it.removed)),
     ]

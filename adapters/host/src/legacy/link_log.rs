@@ -31,6 +31,6 @@ impl LinkLog {
 
     /// An attempt to connect has failed.
     pub fn failed(&self) {
-        self.book.record().link_failed(self.book.now(), &self.ends);
+        self.book.record().link_failed(self.book.now(), &self.ends, None);
     }
 }

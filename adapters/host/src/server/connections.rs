@@ -1,5 +1,6 @@
 //! The connections that others have opened: how many there may be, for how long, and how each of them ends.
 
+use super::dialer::LinkId;
 use super::io::{ConnectionId, Report, Told};
 use super::kind::Event;
 use super::long::LongRequests;
@@ -341,6 +342,13 @@ impl Io {
             return false;
         };
         (it.peer, it.silent_at) = (peer, silent_at);
+        match peer {
+            Peer::Member(slot, _) | Peer::Signed(Speaker::Member(slot), _) => {
+                self.wake_link(LinkId::Member(slot))
+            }
+            Peer::Node(node, _) => self.wake_link(LinkId::Node(node)),
+            _ => {}
+        }
         oldest.filter(|_| count >= most).into_iter().for_each(|it| self.abort(it));
         self.tell(id, Told::Expect(kind, group));
         if let Peer::Signed(Speaker::Client(_), _) = peer {

@@ -1,7 +1,9 @@
 //! The connections that this node opens. A *link* keeps one connection to another node open.
 //!
-//! A link resolves the name, and tries one address after the other. On each it lets the node's handshake decide. If none is accepted,
+//! A link resolves the name, and lets its addresses [race](Race). On each winner it lets the node's handshake decide. If none is accepted,
 //! or the connection is lost, the link drops the frames that wait, pauses, and begins again. The protocol sends again what matters.
+//! The pauses grow while the other node is away, until that connects to this one. A node that is there is asked at a steady pace:
+//! the checks for rivals and copies count on that.
 
 use super::io::{Bytes, ConnectionId, Dial, Happened, Lane, Report, Told};
 use super::kind::Node;
@@ -9,10 +11,10 @@ use super::{Io, Output};
 use crate::sorted::SortedMap;
 use crate::tls::rustls::pki_types::ServerName;
 use crate::tls::{Identity, is_of_tls};
+use crate::wire::connect::{Lookup, Race, backoff};
 use crate::wire::frame::{self, Kind};
 use quorate::id::{GroupId, NodeId, Slot};
 use quorate::time::{Instant, Span};
-use std::collections::VecDeque;
 use std::fmt;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -23,6 +25,8 @@ const PATIENCE: Span = Span::secs(2);
 /// The most frames that wait for a connection, and the most bytes in them.
 const FRAMES: usize = 1_024;
 const BYTES: usize = 32 << 20;
+/// The most names whose addresses are remembered.
+const NAMES: usize = 4_096;
 
 /// Whom a link leads to.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -126,6 +130,8 @@ pub(super) enum Miss {
 enum State {
     Paused(Instant),
     Resolving(ConnectionId),
+    /// The attempts to connect end then.
+    Racing(Instant),
     Trying {
         attempt: Attempt,
         stage: Stage,
@@ -144,11 +150,27 @@ enum Stage {
     Greets,
 }
 
+impl Stage {
+    fn timed_out(self) -> Report {
+        let why = match self {
+            Self::Connects => "timed out connecting",
+            Self::Secures(_) => "timed out in the handshake",
+            Self::Greets => "timed out waiting for its hello",
+        };
+        Report::Ended(frame::Error::Io(io::Error::new(ErrorKind::TimedOut, why)))
+    }
+}
+
 struct Link {
     target: Target,
     state: State,
-    /// The addresses that are left, and whether each was given by the other node.
-    rest: VecDeque<(SocketAddr, bool)>,
+    race: Race<ConnectionId>,
+    /// The address that the other node has given, if the name does not stand for it.
+    given: Option<SocketAddr>,
+    /// Since when no address has taken a connection, and when the last attempt failed.
+    failing: Option<(Instant, Instant)>,
+    /// When the last attempt began.
+    began: Instant,
     /// The failure that says most, of those since the name was resolved.
     failure: Option<Failure>,
     waiting: Vec<Bytes>,
@@ -158,12 +180,19 @@ struct Link {
 }
 
 impl Link {
-    const fn connection(&self) -> Option<ConnectionId> {
+    fn has(&self, connection: ConnectionId) -> bool {
         match self.state {
-            State::Paused(_) => None,
-            State::Resolving(id) | State::Open(id, _) => Some(id),
-            State::Trying { attempt, .. } => Some(attempt.connection),
+            State::Paused(_) => false,
+            State::Resolving(id) | State::Open(id, _) => id == connection,
+            State::Racing(_) => self.race.running().any(|it| *it == connection),
+            State::Trying { attempt, .. } => attempt.connection == connection,
         }
+    }
+
+    /// No attempt begins before this time.
+    fn rests_until(&self) -> Instant {
+        let Some((since, last)) = self.failing else { return Instant::ORIGIN };
+        self.began.after(backoff(last.since(since)))
     }
 }
 
@@ -174,12 +203,20 @@ pub(super) struct Links {
     all: SortedMap<LinkId, Link>,
     identity: Option<Identity>,
     resolve: Resolve,
+    /// The last answers of the name server.
+    names: SortedMap<String, Lookup>,
     last: ConnectionId,
 }
 
 impl Links {
     pub(super) const fn new(identity: Option<Identity>, resolve: Resolve) -> Self {
-        Self { all: SortedMap::new(), identity, resolve, last: ConnectionId::first(None) }
+        Self {
+            all: SortedMap::new(),
+            identity,
+            resolve,
+            names: SortedMap::new(),
+            last: ConnectionId::first(None),
+        }
     }
 
     /// Uses none of the numbers that an earlier run has given. No link may have taken a step yet.
@@ -193,30 +230,53 @@ impl Links {
     }
 
     fn with(&mut self, connection: ConnectionId) -> Option<(LinkId, &mut Link)> {
-        self.all
-            .iter_mut()
-            .find(|it| it.1.connection() == Some(connection))
-            .map(|(id, it)| (*id, it))
+        self.all.iter_mut().find(|it| it.1.has(connection)).map(|(id, it)| (*id, it))
     }
 }
 
 impl Io {
     /// Adds a link, in the place of one with the same name.
     pub(super) fn open_link(&mut self, id: LinkId, target: Target) {
+        // A link that has just failed goes on with another address, and no sooner.
+        let failing =
+            self.links.all.get(&id).and_then(|it| it.failing).filter(|it| it.1 == self.now.mono);
         self.close_link(id);
-        let (state, rest, waiting) =
-            (State::Paused(self.after(Span::ZERO)), VecDeque::new(), Vec::new());
-        let link =
-            Link { target, state, rest, failure: None, waiting, waiting_bytes: 0, is_full: false };
+        let link = Link {
+            target,
+            state: State::Paused(self.after(Span::ZERO)),
+            race: Race::default(),
+            given: None,
+            failing,
+            began: self.now.mono,
+            failure: None,
+            waiting: Vec::new(),
+            waiting_bytes: 0,
+            is_full: false,
+        };
         self.links.all.insert(id, link);
     }
 
     /// Removes a link. An open connection still writes what was sent.
     pub(super) fn close_link(&mut self, id: LinkId) {
+        self.suspend_race(id);
         match self.links.all.remove(&id).map(|it| it.state) {
             Some(State::Open(connection, _)) => self.close(connection),
             Some(State::Trying { attempt, .. }) => self.tell(attempt.connection, Told::Abort),
             _ => {}
+        }
+    }
+
+    fn suspend_race(&mut self, id: LinkId) {
+        let running = self.links.all.get_mut(&id).map(|it| it.race.suspend());
+        running.into_iter().flatten().for_each(|it| self.tell(it, Told::Abort));
+    }
+
+    /// The other node has connected to this one, so the link returns to its shortest pause.
+    pub(super) fn wake_link(&mut self, id: LinkId) {
+        let Some(link) = self.links.all.get_mut(&id) else { return };
+        self.links.names.remove(&link.target.address);
+        if link.failing.take().is_some() {
+            self.after(Span::ZERO);
         }
     }
 
@@ -243,10 +303,22 @@ impl Io {
     pub(super) fn look_at_links(&mut self, node: &mut dyn Node) {
         for (id, state) in Vec::from_iter(self.links.all.iter().map(|(id, it)| (*id, it.state))) {
             match state {
-                State::Paused(until) if self.is_due(until) => self.resolve(node, id),
-                State::Trying { attempt, until, .. } if self.is_due(until) => {
-                    let error = frame::Error::Io(ErrorKind::TimedOut.into());
-                    self.hear_dialed(node, attempt.connection, Report::Ended(error));
+                State::Paused(until) if self.is_due(until) => {
+                    let rested = self.links.all.get(&id).map_or(until, Link::rests_until);
+                    if self.is_due(rested) {
+                        self.resolve(node, id);
+                    }
+                }
+                State::Racing(until) if self.is_due(until) => {
+                    let running =
+                        self.links.all.get(&id).into_iter().flat_map(|it| it.race.running());
+                    for connection in Vec::from_iter(running.copied()) {
+                        self.hear_dialed(node, connection, Stage::Connects.timed_out());
+                    }
+                }
+                State::Racing(_) => self.try_next(node, id),
+                State::Trying { attempt, stage, until, .. } if self.is_due(until) => {
+                    self.hear_dialed(node, attempt.connection, stage.timed_out());
                 }
                 State::Open(_, Some(until)) if self.is_due(until) => {
                     self.miss(node, id, Miss::Lost(ErrorKind::WouldBlock.into()));
@@ -259,15 +331,23 @@ impl Io {
     fn resolve(&mut self, node: &mut dyn Node, id: LinkId) {
         let Some(link) = self.links.all.get_mut(&id) else { return };
         let lookup = self.links.last.advance();
-        link.state = State::Resolving(lookup);
+        (link.state, link.began) = (State::Resolving(lookup), self.now.mono);
         if let Ok(address) = link.target.address.parse() {
-            return self.resolved(node, lookup, Ok(vec![address]));
+            return self.begin_race(node, id, Ok(vec![address]));
+        }
+        let now = self.now.mono;
+        if let Some(last) = self.links.names.get(&link.target.address).filter(|it| !it.is_due(now))
+        {
+            let found = last
+                .failure()
+                .map_or_else(|| Ok(last.addresses(now)), |it| Err(io::Error::other(it)));
+            return self.begin_race(node, id, found);
         }
         let (resolve, name) = (Arc::clone(&self.links.resolve), link.target.address.clone());
         self.run(move || Happened::Resolved(lookup, resolve(&name)));
     }
 
-    /// Tries the addresses that the name stands for now, and then the one that the other node has given.
+    /// Takes the answer of the name server.
     pub(super) fn resolved(
         &mut self,
         node: &mut dyn Node,
@@ -275,31 +355,64 @@ impl Io {
         found: io::Result<Vec<SocketAddr>>,
     ) {
         let Some((id, link)) = self.links.with(lookup) else { return };
-        link.rest = found.iter().flatten().map(|it| (*it, false)).collect();
-        let given = node.given_address(id).filter(|it| !link.rest.contains(&(*it, false)));
-        link.rest.extend(given.map(|it| (it, true)));
+        let name = link.target.address.clone();
+        if self.links.names.len() >= NAMES {
+            self.links.names.clear();
+        }
+        let mut last = self.links.names.remove(&name).unwrap_or_default();
+        last.begin(self.now.mono);
+        last.end(self.now.mono, found.as_ref().cloned().map_err(ToString::to_string));
+        self.links.names.insert(name, last);
+        self.begin_race(node, id, found);
+    }
+
+    /// Tries the addresses that the name stands for, and then the one that the other node has given.
+    fn begin_race(&mut self, node: &mut dyn Node, id: LinkId, found: io::Result<Vec<SocketAddr>>) {
+        let Some(link) = self.links.all.get_mut(&id) else { return };
+        let named = found.as_deref().unwrap_or_default();
+        (link.race, link.given) =
+            (Race::default(), node.given_address(id).filter(|it| !named.contains(it)));
+        link.race.add(named);
+        link.race.add(link.given.as_slice());
         link.failure = found.err().map(Failure::Unresolved);
         self.try_next(node, id);
     }
 
+    /// Goes on with the race.
     fn try_next(&mut self, node: &mut dyn Node, id: LinkId) {
-        let Some(link) = self.links.all.get_mut(&id) else { return };
-        match link.rest.pop_front() {
-            Some(address) => self.dial(id, address, false),
-            None => {
-                let unknown =
-                    || Failure::Broke(frame::Error::Io(ErrorKind::AddrNotAvailable.into()));
-                let failure = link.failure.take().unwrap_or_else(unknown);
-                self.miss(node, id, Miss::Failed(failure));
-            }
+        let (now, Some(link)) = (self.now.mono, self.links.all.get_mut(&id)) else { return };
+        if link.race.is_lost() {
+            let unknown = || Failure::Broke(frame::Error::Io(ErrorKind::AddrNotAvailable.into()));
+            let failure = link.failure.take().unwrap_or_else(unknown);
+            return self.miss(node, id, Miss::Failed(failure));
         }
+        let due = link.race.due(now).map(|it| (self.links.last.advance(), it));
+        if let Some((connection, address)) = due {
+            link.race.begun(now, address, connection);
+            link.state = State::Racing(now.after(PATIENCE));
+        }
+        let next = link.race.deadline().map_or(PATIENCE, |it| it.since(now));
+        self.after(next);
+        due.into_iter().for_each(|it| self.dial(id, it, false));
     }
 
-    fn dial(&mut self, id: LinkId, (address, has_moved): (SocketAddr, bool), is_plain: bool) {
+    /// Connects to the address of an attempt once more.
+    fn redial(&mut self, attempt: Attempt, is_plain: bool) {
+        self.tell(attempt.connection, Told::Abort);
         let (connection, until) = (self.links.last.advance(), self.after(PATIENCE));
-        let Some(link) = self.links.all.get_mut(&id) else { return };
-        let attempt = Attempt { link: id, connection, address, has_moved };
+        let Some(link) = self.links.all.get_mut(&attempt.link) else { return };
+        let attempt = Attempt { connection, ..attempt };
         link.state = State::Trying { attempt, stage: Stage::Connects, is_plain, until };
+        self.dial(attempt.link, (connection, attempt.address), is_plain);
+    }
+
+    fn dial(
+        &mut self,
+        id: LinkId,
+        (connection, address): (ConnectionId, SocketAddr),
+        is_plain: bool,
+    ) {
+        let Some(link) = self.links.all.get(&id) else { return };
         let identity = self.links.identity.clone().filter(|_| !is_plain);
         let tls = identity.map(|it| (it, link.target.name.clone()));
         self.outputs.push(Output::Connect(Box::new(Dial { connection, address, tls })));
@@ -311,6 +424,8 @@ impl Io {
         let until = self.after(pause);
         let Some(link) = self.links.all.get_mut(&id) else { return };
         (link.waiting, link.waiting_bytes, link.is_full) = (Vec::new(), 0, false);
+        let now = self.now.mono;
+        link.failing = Some((link.failing.map_or(now, |it| it.0), now));
         if let State::Open(connection, _) = std::mem::replace(&mut link.state, State::Paused(until))
         {
             self.tell(connection, Told::Abort);
@@ -358,7 +473,18 @@ impl Io {
                 return self.miss(node, id, lost(error));
             }
             (&mut State::Trying { attempt, stage, is_plain, .. }, _) => (attempt, stage, is_plain),
-            (State::Paused(_) | State::Resolving(_), _) => return,
+            (&mut State::Racing(until), Report::Connected(_) | Report::Ended(_)) => {
+                let Some((address, _)) = link.race.take(|it| *it == connection) else { return };
+                let (has_moved, stage) = (link.given == Some(address), Stage::Connects);
+                let attempt = Attempt { link: id, connection, address, has_moved };
+                if matches!(report, Report::Connected(_)) {
+                    link.state = State::Trying { attempt, stage, is_plain: false, until };
+                    link.failing = None;
+                    self.suspend_race(id);
+                }
+                (attempt, stage, false)
+            }
+            (State::Paused(_) | State::Resolving(_) | State::Racing(_), _) => return,
         };
         let verdict = match (stage, report) {
             (Stage::Connects, Report::Connected(local)) => {
@@ -373,8 +499,7 @@ impl Io {
             }
             // The other node may have no TLS yet.
             (Stage::Secures(_), Report::Ended(_)) if may_be_plain && !is_plain => {
-                self.tell(connection, Told::Abort);
-                return self.dial(id, (attempt.address, attempt.has_moved), true);
+                return self.redial(attempt, true);
             }
             (Stage::Greets, Report::Ended(error)) => {
                 node.greet(self, attempt, Greeting::Broke(error))
@@ -401,10 +526,7 @@ impl Io {
             Verdict::Hold => {}
             Verdict::Accept => drop(self.accept_link(attempt)),
             Verdict::End => self.close_link(attempt.link),
-            Verdict::Again => {
-                self.tell(attempt.connection, Told::Abort);
-                self.dial(attempt.link, (attempt.address, attempt.has_moved), false);
-            }
+            Verdict::Again => self.redial(attempt, false),
             Verdict::Next(failure) => {
                 // A close lets TLS say what was wrong.
                 self.close(attempt.connection);

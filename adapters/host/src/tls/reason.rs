@@ -47,7 +47,7 @@ pub fn explain_handshake(error: io::Error) -> io::Error {
     match error.kind() {
         UnexpectedEof | ConnectionReset | BrokenPipe => io::Error::new(ConnectionAborted, HungUp),
         // A socket reports its timeout as a lack of resources.
-        WouldBlock => TimedOut.into(),
+        WouldBlock | TimedOut => io::Error::new(TimedOut, "timed out in the handshake"),
         _ => explain(error),
     }
 }
@@ -79,11 +79,14 @@ pub fn is_of_tls(error: &io::Error) -> bool {
 /// Notes what a node did when it was asked. The last attempt of a request has little time, so its timeout does not replace a
 /// cause that names TLS.
 pub(crate) fn note_cause(why: &mut String, new: String) {
-    let is_timeout =
-        ["did not answer", "timed out", "would block"].iter().any(|it| new.contains(it));
-    if !(is_timeout && why.contains("TLS")) {
+    if !(is_timeout(&new) && why.contains("TLS")) {
         *why = new;
     }
+}
+
+/// Whether this is said of a node that has taken too long.
+pub(crate) fn is_timeout(why: &str) -> bool {
+    ["did not answer", "timed out", "would block"].iter().any(|it| why.contains(it))
 }
 
 /// Lets the next request find the cause anew.

@@ -3,6 +3,7 @@
 pub mod address_book;
 pub(crate) mod bytes;
 pub(crate) mod census;
+pub(crate) mod connect;
 pub mod degraded;
 pub mod diagnostics;
 pub mod frame;

@@ -19,7 +19,7 @@ fn alone(elsewhere: Elsewhere) -> World {
 }
 
 /// Node 1, whose file has a name for node 2.
-fn with_name(ports: &[u16], elsewhere: Elsewhere) -> World {
+pub(crate) fn with_name(ports: &[u16], elsewhere: Elsewhere) -> World {
     let (mut world, computer) = (World::new(elsewhere), Computer::new(1));
     let addresses = Vec::from_iter(ports.iter().map(|it| ([127, 0, 0, 1], *it).into()));
     computer.state().names.extend((!ports.is_empty()).then(|| ("two:7002".to_owned(), addresses)));

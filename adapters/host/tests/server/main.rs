@@ -28,6 +28,7 @@ mod leaders;
 mod links;
 mod members;
 mod mixed;
+mod names;
 mod older_copies;
 mod overload;
 mod placement;

@@ -235,12 +235,12 @@ fn an_attempt_and_a_nonce_have_two_seconds_and_the_pause_is_100_ms() {
 #[test]
 fn the_log_names_a_member_that_is_away_for_ten_seconds_and_says_when_it_is_back() {
     let mut world = alone(100, Elsewhere::Refuses);
-    for (pause, lines) in [(9_999, 0), (1, 1), (1_000, 1)] {
+    for (pause, lines) in [(9_999, 0), (350, 1), (651, 1)] {
         world.pass(pause);
         assert_eq!(world[1].said("member 1 at 127.0.0.1:7002 cannot be reached"), lines);
     }
     world.start(KIND, 2, Computer::new(2));
-    for (pause, lines) in [(2_000, 0), (1_100, 1), (3_000, 1)] {
+    for (pause, lines) in [(1_999, 0), (1_101, 1), (3_000, 1)] {
         world.pass(pause);
         assert_eq!(world[1].said("member 1 at 127.0.0.1:7002 is connected again"), lines);
     }

@@ -1,17 +1,18 @@
 //! Administrative requests to a group: the status of a node, the list of members, joining and leaving.
 
-use crate::client::{Failure, accepts, ask_node, download, exchange, exchange_in, inquire};
+use crate::client::connect::{Steps, tcp};
+use crate::client::{Failure, download, exchange, inquire};
 use quorate::id::{GroupId, NodeId, Slot};
 use quorate_host::client::admin::{self, AdminRequest, Next, left_in, members_in};
 use quorate_host::client::backup::Download;
 use quorate_host::client::join::{Joining, NotJoined};
-use quorate_host::client::session::{KnownGroup, status_in};
+use quorate_host::client::session::{KnownGroup, request, status_in};
 use quorate_host::start::certified::Refusal;
 use quorate_host::storage::backup::Backup;
 use quorate_host::tls::Identity;
-use quorate_host::wire::diagnostics;
 use quorate_host::wire::introduction::Description;
 use quorate_host::wire::protocol::{Ask, Member, ReplyBody, Status};
+use quorate_host::wire::{diagnostics, frame};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -22,13 +23,32 @@ const PAUSE: Duration = Duration::from_millis(50);
 #[derive(Clone, Debug, Default)]
 pub struct Asker {
     identity: Option<Identity>,
+    longest: Duration,
 }
 
 impl Asker {
     /// Reaches the nodes over TLS, and shows them this identity. Without one, the connections are plain.
     #[must_use]
     pub const fn new(identity: Option<Identity>) -> Self {
-        Self { identity }
+        Self { identity, longest: Duration::ZERO }
+    }
+
+    /// Lets the timeout of a question count for each of its steps, and gives all of them together this time, if it is longer.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn patient(mut self, longest: Duration) -> Self {
+        self.longest = longest;
+        self
+    }
+
+    fn ask(
+        &self,
+        address: &str,
+        group: GroupId,
+        timeout: Duration,
+        frame: Result<Vec<u8>, frame::Error>,
+    ) -> Result<ReplyBody<(), ()>, Failure> {
+        exchange(None, address, group, Steps::once(timeout, self.longest)?, frame, self.identity())
     }
 
     /// The identity.
@@ -47,7 +67,7 @@ impl Asker {
         group: GroupId,
         timeout: Duration,
     ) -> Result<Status, Failure> {
-        status_in(ask_node(address, group, timeout, Ask::Status, self.identity())?)
+        status_in(self.ask(address, group, timeout, request(group, Ask::Status))?)
     }
 
     /// Asks one node what keeps it from working, such as a clock that is wrong. `None` if nothing does, or if the
@@ -61,8 +81,7 @@ impl Asker {
         group: GroupId,
         timeout: Duration,
     ) -> Result<Option<String>, Failure> {
-        exchange(address, group, timeout, diagnostics::request(group), self.identity())
-            .map(diagnostics::named_in)
+        self.ask(address, group, timeout, diagnostics::request(group)).map(diagnostics::named_in)
     }
 
     /// Asks one node for the epoch of its group, in one line. `None` if the group has none: it tolerates only crashes.
@@ -90,7 +109,7 @@ impl Asker {
         number: u64,
     ) -> Result<Option<String>, Failure> {
         let request = diagnostics::request_under(number, group);
-        exchange(address, group, timeout, request, self.identity()).map(diagnostics::named_in)
+        self.ask(address, group, timeout, request).map(diagnostics::named_in)
     }
 
     /// Sends the frame of a request to one node.
@@ -105,13 +124,13 @@ impl Asker {
         timeout: Duration,
         frame: Vec<u8>,
     ) -> Result<ReplyBody<(), ()>, Failure> {
-        exchange(address, group, timeout, Ok(frame), self.identity())
+        self.ask(address, group, timeout, Ok(frame))
     }
 
     /// Whether something accepts connections at this address, whatever it answers.
     #[must_use]
     pub fn accepts(&self, address: &str, timeout: Duration) -> bool {
-        Instant::now().checked_add(timeout).is_some_and(|until| accepts(address, until))
+        Steps::once(timeout, self.longest).is_ok_and(|steps| tcp(address, steps).is_ok())
     }
 
     /// Asks one node which group it belongs to, and about its run. `None` if it does not answer in time, or its
@@ -123,7 +142,7 @@ impl Asker {
         group: GroupId,
         timeout: Duration,
     ) -> Option<Description> {
-        inquire(address, group, timeout, self.identity())
+        inquire(address, group, Steps::once(timeout, self.longest).ok()?, self.identity())
     }
 
     /// Asks for the list of members, as the first node that answers knows it.
@@ -311,14 +330,16 @@ impl Asker {
         loop {
             match request.next(began.elapsed()) {
                 Next::Ask { address, ask, within } => {
-                    let is_change = request.is_change();
+                    let (is_change, all) =
+                        (request.is_change(), request.timeout().max(self.longest));
+                    let steps = || Steps::within(within, all.saturating_sub(began.elapsed()));
                     let node = is_change
-                        .then(|| inquire(&address, group, within, self.identity()))
+                        .then(|| inquire(&address, group, steps(), self.identity()))
                         .flatten();
                     let checked = node.map_or(Ok(()), |node| request.check(&node));
                     let frame = request.frame(group, ask);
                     let ask =
-                        |()| exchange_in(known, &address, group, within, frame, self.identity());
+                        |()| exchange(known, &address, group, steps(), frame, self.identity());
                     request.hear(checked.and_then(ask));
                 }
                 Next::Wait(pause) => thread::sleep(pause),

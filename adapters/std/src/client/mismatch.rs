@@ -1,12 +1,12 @@
 //! Finds out whether nodes gave no answer because they and this client disagree about TLS.
 
+use crate::client::connect::{Steps, tcp};
 use crate::client::stream::Stream;
 use quorate::id::GroupId;
 use quorate_host::tls::{Identity, any_member, is_mismatch};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::Hello;
 use std::io::{self, Read as _, Write as _};
-use std::net::{TcpStream, ToSocketAddrs as _};
 use std::thread;
 use std::time::Duration;
 
@@ -43,9 +43,7 @@ pub fn tls_mismatch(
 
 /// The first bytes that a node sends. It refuses the certificate of a client only after the handshake.
 fn probe(address: &str, group: GroupId, identity: Option<&Identity>) -> io::Result<[u8; 2]> {
-    let tcp =
-        address.to_socket_addrs()?.find_map(|it| TcpStream::connect_timeout(&it, PATIENCE).ok());
-    let tcp = tcp.ok_or(io::ErrorKind::NotConnected)?;
+    let tcp = tcp(address, Steps::of(PATIENCE))?;
     tcp.set_read_timeout(Some(PATIENCE))?;
     tcp.set_write_timeout(Some(PATIENCE))?;
     let stream = Stream::connect(tcp, identity, any_member(identity, group))?;

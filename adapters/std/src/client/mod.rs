@@ -5,6 +5,7 @@
 //! and sends one request at a time, so each thread needs its own.
 
 pub mod ask;
+pub(crate) mod connect;
 pub mod council;
 pub(crate) mod group;
 pub(crate) mod mismatch;
@@ -13,16 +14,15 @@ mod shared;
 #[doc(hidden)]
 pub mod stream;
 
+use connect::Steps;
 use quorate::id::{GroupId, NodeId};
 use quorate::time::Span;
 use quorate_host::__private::Sharing;
 use quorate_host::client::backup::Download;
 use quorate_host::client::session::{
-    Asking, Heard, KnownGroup, Next, ReplyOf, SaidOf, Trouble, Work, WorkOf, answer_to, request,
-    welcomed,
+    Asking, Heard, KnownGroup, Next, ReplyOf, SaidOf, Trouble, Work, WorkOf, answer_to, welcomed,
 };
 use quorate_host::clock::Clock;
-use quorate_host::disk::transient::{PAUSE, is_passing};
 use quorate_host::service::Service;
 use quorate_host::storage::backup::Backup;
 use quorate_host::tls::{Identity, any_node};
@@ -30,13 +30,11 @@ use quorate_host::wire::diagnostics::{IDENTITY, request_under};
 use quorate_host::wire::frame;
 use quorate_host::wire::inbox::Inbox;
 use quorate_host::wire::introduction::{Answer, Description, FirstFrame};
-use quorate_host::wire::protocol::{Ask, Hello, Reply, ReplyBody, Welcome};
+use quorate_host::wire::protocol::{Hello, Reply, ReplyBody, Welcome};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io::{self, Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
-use std::sync::mpsc::channel;
 use std::thread;
 use std::time::{Duration, Instant};
 use stream::Stream;
@@ -213,20 +211,20 @@ impl<S: Service> Client<S> {
     }
 
     fn send(&mut self, node: u8, frame: &[u8]) -> Heard<ReplyOf<S>> {
-        let until = self.until();
         let is_closed = self.connections.get_mut(&node).is_some_and(Way::is_closed);
         if is_closed || self.asking.needs_new_connection() {
             self.connections.remove(&node);
         }
         if !self.connections.contains_key(&node) {
             let (address, group) = (self.asking.address(node), self.asking.group());
-            let until = self.clock.at(self.asking.connect_by(node));
+            let (each, end) = self.asking.steps(node);
+            let steps = Steps::new(each.into(), self.clock.at(end));
             let identity = self.identity.as_ref();
             let opened = match &self.shared {
                 Some((all, sharing)) => all
-                    .lane(address, (group, *sharing), until, identity)
+                    .lane(address, (group, *sharing), steps, identity)
                     .map(|(it, id)| (Way::Shared(it), id)),
-                None => Connection::open(address, group, until, identity)
+                None => Connection::open(address, group, steps, identity)
                     .map(|(it, id)| (Way::Own(Box::new(it)), id)),
             };
             match opened {
@@ -238,15 +236,18 @@ impl<S: Service> Client<S> {
             }
         }
         let Some(connection) = self.connections.get_mut(&node) else { return Heard::Nothing };
-        if self.asking.must_identify(node)
-            && let Err(trouble) = connection
-                .identify(self.asking.group(), until)
-                .and_then(|answer| self.asking.identified(self.clock.now(), node, &answer))
-        {
-            self.connections.remove(&node);
-            return Heard::NotReached(trouble);
+        if self.asking.must_identify(node) {
+            let asked = self.clock.mono();
+            let until = self.clock.at(self.asking.identify_by(asked, node));
+            let (answer, now) = (connection.identify(self.asking.group(), until), self.clock.now());
+            if let Err(trouble) = answer.and_then(|it| self.asking.identified(now, node, &it)) {
+                connect::pass_over(self.asking.address(node));
+                self.connections.remove(&node);
+                return Heard::NotReached(trouble);
+            }
+            self.asking.connected(now, now.mono.since(asked));
         }
-        match connection.write(frame, until) {
+        match connection.write(frame, self.clock.at(self.asking.deadline())) {
             Ok(()) => self.hear(node),
             Err(error) => self.lose(node, &error),
         }
@@ -270,53 +271,30 @@ impl<S: Service> Client<S> {
     }
 }
 
-/// Sends one node a request that does not depend on the state machine, such as a status request.
-pub(crate) fn ask_node(
-    address: &str,
-    group: GroupId,
-    timeout: Duration,
-    ask: Ask<(), ()>,
-    identity: Option<&Identity>,
-) -> Result<ReplyBody<(), ()>, Failure> {
-    exchange(address, group, timeout, request(group, ask), identity)
-}
-
-/// Sends one node a request in a frame, and returns the reply.
+/// Sends one node a request in a frame, and returns the reply. If the group is known, the node must belong to it.
 pub(crate) fn exchange(
-    address: &str,
-    group: GroupId,
-    timeout: Duration,
-    request: Result<Vec<u8>, frame::Error>,
-    identity: Option<&Identity>,
-) -> Result<ReplyBody<(), ()>, Failure> {
-    exchange_in(None, address, group, timeout, request, identity)
-}
-
-/// The same. If the group is known, the node must belong to it.
-pub(crate) fn exchange_in(
     known: Option<&KnownGroup>,
     address: &str,
     group: GroupId,
-    timeout: Duration,
+    steps: Steps,
     request: Result<Vec<u8>, frame::Error>,
     identity: Option<&Identity>,
 ) -> Result<ReplyBody<(), ()>, Failure> {
-    let until = Instant::now().checked_add(timeout);
-    let until = until.ok_or_else(|| Failure::Refused("the timeout is too long".to_owned()))?;
     let heard = || {
         let (connection, _) =
-            Connection::open(address, group, until, identity).map_err(Heard::NotReached)?;
+            Connection::open(address, group, steps, identity).map_err(Heard::NotReached)?;
         let mut connection = Way::Own(Box::new(connection));
         if let Some(known) = known {
-            let answer = connection.identify::<(), ()>(group, until);
+            let answer = connection.identify::<(), ()>(group, steps.until());
             answer.and_then(|it| known.admit(address, &it)).map_err(Heard::NotReached)?;
         }
         let lost = |error| Heard::Lost(Trouble::lost(&error));
+        let until = steps.until();
         connection.write(&request.map_err(lost)?, until).map_err(lost)?;
         let reply = connection.reply(group, until).map_err(lost)?;
         reply.map(Heard::Reply).ok_or(Heard::Nothing)
     };
-    answer_to(heard().unwrap_or_else(|heard| heard), address, timeout)
+    answer_to(heard().unwrap_or_else(|heard| heard), address, steps.each)
 }
 
 /// Fetches a backup from one node. The first part must arrive in time for another node to be asked.
@@ -329,8 +307,9 @@ pub(crate) fn download(
     identity: Option<&Identity>,
 ) -> Result<Backup, Trouble> {
     let lost = |error: frame::Error| Trouble::lost(&error);
-    let mut patience = Instant::now().checked_add(first).map_or(until, |it| it.min(until));
-    let (mut connection, _) = Connection::open(address, group, patience, identity)?;
+    let steps = Steps::new(first, until);
+    let (mut connection, _) = Connection::open(address, group, steps, identity)?;
+    let mut patience = steps.until();
     loop {
         connection.write(&download.request(group).map_err(lost)?, patience).map_err(lost)?;
         let reply = connection.read(frame::Kind::Reply, group, patience).map_err(lost)?;
@@ -352,7 +331,8 @@ pub(crate) fn export(
 ) -> Result<u64, Trouble> {
     let lost = |error: frame::Error| Trouble::lost(&error);
     let until = || Instant::now().checked_add(timeout).ok_or_else(Trouble::silence);
-    let (mut connection, _) = Connection::open(address, group, until()?, identity)?;
+    let (mut connection, _) =
+        Connection::open(address, group, Steps::new(timeout, until()?), identity)?;
     let ask = |request: &[u8]| {
         connection.write(request, until()?).map_err(lost)?;
         let reply = connection.read(frame::Kind::Reply, group, until()?).map_err(lost)?;
@@ -365,20 +345,15 @@ pub(crate) fn export(
 pub(crate) fn inquire(
     address: &str,
     group: GroupId,
-    timeout: Duration,
+    steps: Steps,
     identity: Option<&Identity>,
 ) -> Option<Description> {
-    let until = Instant::now().checked_add(timeout)?;
-    let mut connection = Connection::secured(address, group, until, identity).ok()?;
+    let mut connection = Connection::secured(address, group, steps, identity).ok()?;
+    let until = steps.until();
     let inquiry = frame::encode(frame::Kind::Hello, group, &FirstFrame::Inquiry).ok()?;
     connection.write(&inquiry, until).ok()?;
     let answer: Answer = connection.read(frame::Kind::Hello, group, until).ok()??;
     Some(answer.by)
-}
-
-/// Whether something accepts connections at this address.
-pub(crate) fn accepts(address: &str, until: Instant) -> bool {
-    connect(address, until).is_ok()
 }
 
 /// How a client reaches a node.
@@ -443,39 +418,29 @@ impl Connection {
     fn secured(
         address: &str,
         group: GroupId,
-        until: Instant,
+        steps: Steps,
         identity: Option<&Identity>,
     ) -> io::Result<Self> {
-        let open = || -> io::Result<TcpStream> {
-            let stream = connect(address, until)?;
-            let left = time_left(until).ok_or(io::ErrorKind::TimedOut)?;
-            stream.set_read_timeout(Some(left))?;
-            stream.set_write_timeout(Some(left))?;
-            Ok(stream)
-        };
-        let stream = match Stream::connect(open()?, identity, any_node(group)) {
-            // The node may have no TLS yet.
-            Err(_) if identity.is_some_and(Identity::allows_plain) => Stream::plain(open()?),
-            secured => secured?,
-        };
+        let stream = connect::secured(address, steps, identity, any_node(group))?;
         Ok(Self { stream, inbox: Inbox::default() })
     }
 
     fn open(
         address: &str,
         group: GroupId,
-        until: Instant,
+        steps: Steps,
         identity: Option<&Identity>,
     ) -> Result<(Self, NodeId), Trouble> {
-        let connected = Self::secured(address, group, until, identity);
-        let mut connection = connected.map_err(|error| Trouble::unreachable(&error))?;
-        let welcome = connection.greet(group, until);
-        let welcome = welcome.map_err(|error| Trouble::unwelcomed(&error, group))?;
-        Ok((connection, welcomed(&welcome.ok_or_else(Trouble::silence)?)?))
+        let connected = Self::secured(address, group, steps, identity);
+        let greeted = connected.map_err(|error| Trouble::unreachable(&error)).and_then(|mut it| {
+            let welcome = it.greet(group, steps.until());
+            let welcome = welcome.map_err(|error| Trouble::unwelcomed(&error, group))?;
+            Ok((it, welcomed(&welcome.ok_or_else(Trouble::silence)?)?))
+        });
+        greeted.inspect_err(|_| connect::pass_over(address))
     }
 
     fn greet(&mut self, group: GroupId, until: Instant) -> Result<Option<Welcome>, frame::Error> {
-        self.stream.tcp().set_nodelay(true)?;
         self.write(&frame::encode(frame::Kind::Hello, group, &Hello::Client)?, until)?;
         self.read(frame::Kind::Hello, group, until)
     }
@@ -540,46 +505,6 @@ impl Connection {
 fn time_left(until: Instant) -> Option<Duration> {
     let left = until.saturating_duration_since(Instant::now());
     (!left.is_zero()).then_some(left)
-}
-
-/// Connects to an address. Tries again until then while this process has, for example, too many open files.
-fn connect(address: &str, until: Instant) -> io::Result<TcpStream> {
-    loop {
-        let connected = connect_once(address, until);
-        let has_time = time_left(until).is_some_and(|left| left > PAUSE);
-        match connected {
-            Err(error) if is_passing(&error) && has_time => thread::sleep(PAUSE),
-            done => return done,
-        }
-    }
-}
-
-/// Connects to the first host of the address that can be reached in time.
-fn connect_once(address: &str, until: Instant) -> io::Result<TcpStream> {
-    let mut trouble = io::Error::from(io::ErrorKind::TimedOut);
-    for host in resolve(address, until)? {
-        let Some(left) = time_left(until) else { break };
-        match TcpStream::connect_timeout(&host, left) {
-            Ok(stream) => return Ok(stream),
-            Err(error) => trouble = error,
-        }
-    }
-    Err(trouble)
-}
-
-/// Looks up a host name. The operating system has no timeout for that, so it happens in a thread, which is
-/// left behind if it takes too long.
-fn resolve(address: &str, until: Instant) -> io::Result<Vec<SocketAddr>> {
-    if let Ok(number) = address.parse() {
-        return Ok(vec![number]);
-    }
-    let (found, finding) = channel();
-    let name = address.to_owned();
-    thread::Builder::new().name("resolve".to_owned()).spawn(boxed(move || {
-        let _ = found.send(name.to_socket_addrs().map(Iterator::collect));
-    }))?;
-    let left = time_left(until).unwrap_or_default();
-    finding.recv_timeout(left).unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
 /// The work of a thread as a trait object, so that the code that starts a thread is not compiled for each closure.

@@ -78,9 +78,10 @@ impl Connections {
         &self,
         address: &str,
         (group, sharing): (GroupId, Sharing),
-        until: Instant,
+        steps: super::Steps,
         identity: Option<&Identity>,
     ) -> Result<(Lane, NodeId), Trouble> {
+        let until = steps.until();
         let (mut all, connected) = (lock(&self.0.0), &self.0.1);
         all.retain(|_, to| {
             to.open.retain(|it| it.strong_count() > 0);
@@ -98,7 +99,7 @@ impl Connections {
             all = connected.wait_timeout(all, left).unwrap_or_else(PoisonError::into_inner).0;
         }
         drop(all);
-        let opened = Connection::open(address, group, until, identity)
+        let opened = Connection::open(address, group, steps, identity)
             .map(|(it, node)| Shared::new(it.stream, node));
         let mut all = lock(&self.0.0);
         let to = all.entry(address.to_owned()).or_default();

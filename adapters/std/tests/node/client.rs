@@ -237,3 +237,40 @@ fn a_client_needs_at_least_one_node_and_a_timeout() {
         Err(Failure::Refused(_))
     ));
 }
+
+/// A name for a node behind a link that delays all that the node says.
+fn distant(node: String, delay: Duration) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let name = format!("localhost:{}", listener.local_addr().unwrap().port());
+    thread::spawn(move || {
+        for mut near in listener.incoming().flatten() {
+            let mut far = TcpStream::connect(&node).unwrap();
+            let (mut from, mut to) = (near.try_clone().unwrap(), far.try_clone().unwrap());
+            thread::spawn(move || std::io::copy(&mut from, &mut to));
+            thread::spawn(move || {
+                let mut bytes = [0; 1_024];
+                while let Ok(count @ 1..) = std::io::Read::read(&mut far, &mut bytes) {
+                    thread::sleep(delay);
+                    let _ = near.write_all(&bytes[..count]);
+                }
+            });
+        }
+    });
+    name
+}
+
+#[test]
+fn a_distant_node_is_reached_although_its_handshake_takes_longer_than_an_attempt() {
+    let script = |ask| {
+        Some(if matches!(ask, Ask::Members) {
+            ReplyBody::Members(Vec::new())
+        } else {
+            ReplyBody::Answer(7)
+        })
+    };
+    let nodes = [distant(node(1, script), Duration::from_millis(550))];
+    thread::scope(|scope| {
+        scope.spawn(|| quorate_std::ask::members(&nodes, GROUP, LONG).unwrap());
+        assert_eq!(Client::<Sum>::new(&nodes, GROUP, LONG).unwrap().query(()), Ok(7));
+    });
+}

@@ -3,19 +3,20 @@
 use crate::client::blocking::JOBS;
 use crate::client::stream::{Connection, connect, greet};
 use quorate::id::GroupId;
-use quorate_host::client::admin::{AdminRequest, Next};
+use quorate_host::client::admin::{self, AdminRequest, Next};
 use quorate_host::client::join::{Joining, NotJoined};
 use quorate_host::client::session::{
     Failure, Heard, KnownGroup, Trouble, answer_to, request, status_in,
 };
 use quorate_host::config::Config;
-use quorate_host::tls::Identity;
+use quorate_host::tls::{Identity, any_node};
 use quorate_host::wire::inbox::Inbox;
 use quorate_host::wire::introduction::{Answer, Description, FirstFrame};
-use quorate_host::wire::protocol::{Ask, ReplyBody, Status};
+use quorate_host::wire::protocol::{Ask, Member, ReplyBody, Status};
 use quorate_host::wire::{diagnostics, frame};
+use quorate_std::__private::Steps;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout_at};
 
 /// Asks the nodes of a group about themselves.
 #[derive(Clone, Debug, Default)]
@@ -23,13 +24,22 @@ pub struct Asker {
     identity: Option<Identity>,
     /// The group whose nodes it asks. `None`: any node.
     known: Option<KnownGroup>,
+    longest: Duration,
 }
 
 impl Asker {
     /// Reaches the nodes over TLS, and shows them this identity. Without one, the connections are plain.
     #[must_use]
     pub const fn new(identity: Option<Identity>) -> Self {
-        Self { identity, known: None }
+        Self { identity, known: None, longest: Duration::ZERO }
+    }
+
+    /// Lets the timeout of a question count for each of its steps, and gives all of them together this time, if it is longer.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn patient(mut self, longest: Duration) -> Self {
+        self.longest = longest;
+        self
     }
 
     /// Asks only nodes of this group.
@@ -50,6 +60,20 @@ impl Asker {
         within: Duration,
     ) -> Result<Status, Failure> {
         status_in(self.ask_node(address, group, within, Ask::Status).await?)
+    }
+
+    /// The members, as the first of these nodes that answers knows them.
+    ///
+    /// # Errors
+    /// [`Failure`].
+    #[doc(hidden)]
+    pub async fn members(
+        &self,
+        nodes: &[String],
+        group: GroupId,
+        within: Duration,
+    ) -> Result<Vec<Member>, Failure> {
+        admin::members_in(self.run(admin::members(nodes, within), group).await?)
     }
 
     /// Joins a group, unless the node has a slot there already.
@@ -77,14 +101,16 @@ impl Asker {
         loop {
             match request.next(began.elapsed()) {
                 Next::Ask { address, ask, within } => {
+                    let all = request.timeout().max(self.longest);
+                    let steps = || Steps::within(within, all.saturating_sub(began.elapsed()));
                     let node = if request.is_change() {
-                        timeout(within, self.inquire(&address, group, within)).await.ok().flatten()
+                        self.inquire(&address, group, steps()).await
                     } else {
                         None
                     };
                     let answer = match node.map_or(Ok(()), |node| request.check(&node)) {
                         Ok(()) => {
-                            self.exchange(&address, group, within, request.frame(group, ask)).await
+                            self.exchange(&address, group, steps(), request.frame(group, ask)).await
                         }
                         Err(failure) => Err(failure),
                     };
@@ -97,16 +123,11 @@ impl Asker {
     }
 
     /// Asks a node who it is. `None` if it does not answer, or its program does not know the question.
-    async fn inquire(
-        &self,
-        address: &str,
-        group: GroupId,
-        within: Duration,
-    ) -> Option<Description> {
-        let until = Instant::now().checked_add(within)?;
-        let mut stream = connect(address, group, until, self.identity.as_ref()).await.ok()?;
-        let greeted = greet(&mut stream, &mut Inbox::default(), group, &FirstFrame::Inquiry).await;
-        let answer: Answer = greeted.ok()?;
+    async fn inquire(&self, address: &str, group: GroupId, steps: Steps) -> Option<Description> {
+        let (tls, mut inbox) = ((self.identity.as_ref(), any_node(group)), Inbox::default());
+        let mut stream = connect(address, steps, tls, |_| {}).await.ok()?;
+        let greeted = greet(&mut stream, &mut inbox, group, &FirstFrame::Inquiry);
+        let answer: Answer = timeout_at(steps.until().into(), greeted).await.ok()?.ok()?;
         Some(answer.by)
     }
 
@@ -118,7 +139,7 @@ impl Asker {
         within: Duration,
         ask: Ask<(), ()>,
     ) -> Result<ReplyBody<(), ()>, Failure> {
-        self.exchange(address, group, within, request(group, ask)).await
+        self.exchange(address, group, Steps::once(within, self.longest)?, request(group, ask)).await
     }
 
     /// Asks one node under one of the numbers in `quorate_host::wire::diagnostics`. `None` if it has no answer.
@@ -130,7 +151,8 @@ impl Asker {
         number: u64,
     ) -> Option<String> {
         let request = diagnostics::request_under(number, group);
-        diagnostics::named_in(self.exchange(address, group, within, request).await.ok()?)
+        let steps = Steps::once(within, self.longest).ok()?;
+        diagnostics::named_in(self.exchange(address, group, steps, request).await.ok()?)
     }
 
     /// Sends one node the frame of a request.
@@ -138,25 +160,24 @@ impl Asker {
         &self,
         address: &str,
         group: GroupId,
-        within: Duration,
+        steps: Steps,
         request: Result<Vec<u8>, frame::Error>,
     ) -> Result<ReplyBody<(), ()>, Failure> {
-        let until = Instant::now().checked_add(within);
-        let until = until.ok_or_else(|| Failure::Refused("the timeout is too long".to_owned()))?;
         let heard = async {
             let (mut connection, _) =
-                Connection::open(address, group, until, self.identity.as_ref())
+                Connection::open(address, group, steps, self.identity.as_ref())
                     .await
                     .map_err(Heard::NotReached)?;
             if let Some(known) = &self.known {
-                let answer = connection.identify::<(), ()>(until).await;
+                let answer = connection.identify::<(), ()>(steps.until().into()).await;
                 answer.and_then(|it| known.admit(address, &it)).map_err(Heard::NotReached)?;
             }
             let lost = |error| Heard::Lost(Trouble::lost(&error));
+            let until = steps.until().into();
             connection.write(&request.map_err(lost)?, until).await.map_err(lost)?;
             connection.reply(until).await.map_err(lost)?.map(Heard::Reply).ok_or(Heard::Nothing)
         };
-        answer_to(heard.await.unwrap_or_else(|heard| heard), address, within)
+        answer_to(heard.await.unwrap_or_else(|heard| heard), address, steps.each)
     }
 }
 

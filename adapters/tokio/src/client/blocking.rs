@@ -3,7 +3,6 @@
 use quorate_host::client::session::Failure;
 use quorate_std::__private::Workers;
 use std::io;
-use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -12,7 +11,7 @@ use tokio::sync::oneshot;
 
 /// For the jobs of nodes, and for the calls of clients.
 pub(crate) static JOBS: Pool = Pool(OnceLock::new());
-static CALLS: Pool = Pool(OnceLock::new());
+pub(crate) static CALLS: Pool = Pool(OnceLock::new());
 /// The most threads of each pool.
 const THREADS: usize = 512;
 /// For how long a pool keeps a thread that it does not need.
@@ -70,13 +69,4 @@ pub async fn call<T: Send + 'static>(
 ) -> Result<T, Failure> {
     let failed = |why| Err(Failure::Refused(format!("the call has not ended: {why}; see the log")));
     CALLS.spawn(work).await.unwrap_or_else(failed)
-}
-
-/// Looks up a host name.
-pub(crate) async fn resolve(address: &str) -> io::Result<Vec<SocketAddr>> {
-    if let Ok(number) = address.parse() {
-        return Ok(vec![number]);
-    }
-    let name = address.to_owned();
-    CALLS.spawn(move || name.to_socket_addrs().map(Iterator::collect)).await?
 }

@@ -7,6 +7,7 @@ use quorate_host::client::session::{Failure, Heard, Trouble};
 use quorate_host::service::application::Application;
 use quorate_host::tls::Identity;
 use quorate_host::wire::protocol::{Reply, ReplyBody};
+use quorate_std::__private::Steps;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -77,16 +78,18 @@ async fn ask(
     identity: Option<&Identity>,
 ) -> Answers {
     let (address, group, within) = tracker.node();
-    let (until, lost) = (Instant::now() + within, |error| Heard::Lost(Trouble::lost(&error)));
+    let (steps, lost) =
+        (Steps::within(within, tracker.timeout()), |error| Heard::Lost(Trouble::lost(&error)));
     // The connection is put back only after all answers, so no late answer is taken for another.
     let mut connection = match kept.take() {
         Some(it) => it,
         None => {
-            Connection::open(address, group, until, identity).await.map_err(Heard::NotReached)?.0
+            Connection::open(address, group, steps, identity).await.map_err(Heard::NotReached)?.0
         }
     };
     let mut answers = [const { ReplyBody::Unknown }; 3];
     for (question, answer) in tracker.questions().map_err(lost)?.iter().zip(&mut answers) {
+        let until = steps.until().into();
         connection.write(question, until).await.map_err(lost)?;
         let reply: Option<Reply<(), ()>> = connection.reply(until).await.map_err(lost)?;
         *answer = reply.ok_or(Heard::Nothing)?.body;

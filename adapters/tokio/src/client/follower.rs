@@ -34,6 +34,7 @@ impl Follower {
     async fn answer(&self, address: &str, number: u64) -> Option<String> {
         let group = GroupId::new(self.known.config().node.group.id);
         Asker::new(self.identity.clone())
+            .patient(KnownMembers::LONGEST)
             .answer(address, group, KnownMembers::ATTEMPT, number)
             .await
     }

@@ -77,6 +77,7 @@ impl<A: Application> Group<A> {
             match procedure.next(began.elapsed()) {
                 Next::Ask { address, number, within } => {
                     let (asker, asked) = (Asker::new(identity.cloned()), Instant::now());
+                    let asker = asker.patient(procedure.longest(began.elapsed()));
                     let answer = asker.answer(&address, contact.group, within, number).await;
                     procedure.hear_answer::<A>(answer, asked.elapsed());
                 }

@@ -13,6 +13,7 @@ use quorate_host::clock::Clock;
 use quorate_host::service::Service;
 use quorate_host::tls::Identity;
 use quorate_host::wire::frame;
+use quorate_std::__private::{Steps, pass_over};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
@@ -104,19 +105,19 @@ impl<S: Service> Session<S> {
     }
 
     async fn send(&mut self, node: u8, frame: &[u8]) -> Heard<ReplyOf<S>> {
-        let until = self.until();
         let is_closed = self.connections.get_mut(&node).is_some_and(Connection::is_closed);
         if is_closed || self.asking.needs_new_connection() {
             self.connections.remove(&node);
         }
         if !self.connections.contains_key(&node) {
             let (address, group) = (self.asking.address(node), self.asking.group());
-            let until = self.clock.at(self.asking.connect_by(node)).into();
+            let (each, end) = self.asking.steps(node);
+            let steps = Steps::new(each.into(), self.clock.at(end));
             let opened = match &self.shared {
                 Some(all) => {
-                    Connection::shared(all, address, group, until, self.identity.as_ref()).await
+                    Connection::shared(all, address, group, steps, self.identity.as_ref()).await
                 }
-                None => Connection::open(address, group, until, self.identity.as_ref()).await,
+                None => Connection::open(address, group, steps, self.identity.as_ref()).await,
             };
             match opened {
                 Ok((connection, id)) => {
@@ -127,16 +128,18 @@ impl<S: Service> Session<S> {
             }
         }
         let Some(connection) = self.connections.get_mut(&node) else { return Heard::Nothing };
-        if self.asking.must_identify(node)
-            && let Err(trouble) = connection
-                .identify(until)
-                .await
-                .and_then(|answer| self.asking.identified(self.clock.now(), node, &answer))
-        {
-            self.connections.remove(&node);
-            return Heard::NotReached(trouble);
+        if self.asking.must_identify(node) {
+            let asked = self.clock.mono();
+            let until = self.clock.at(self.asking.identify_by(asked, node)).into();
+            let (answer, now) = (connection.identify(until).await, self.clock.now());
+            if let Err(trouble) = answer.and_then(|it| self.asking.identified(now, node, &it)) {
+                pass_over(self.asking.address(node));
+                self.connections.remove(&node);
+                return Heard::NotReached(trouble);
+            }
+            self.asking.connected(now, now.mono.since(asked));
         }
-        match connection.write(frame, until).await {
+        match connection.write(frame, self.clock.at(self.asking.deadline()).into()).await {
             Ok(()) => self.hear(node).await,
             Err(error) => self.lose(node, &error),
         }

@@ -8,6 +8,7 @@ use quorate_host::__private::{Multiplexer, Pending, Sharing};
 use quorate_host::client::session::Trouble;
 use quorate_host::tls::Identity;
 use quorate_host::wire::frame::{self, HEAD, Kind};
+use quorate_std::__private::Steps;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -77,17 +78,17 @@ impl Connections {
         &self,
         address: &str,
         (group, sharing): (GroupId, Sharing),
-        until: Instant,
+        steps: Steps,
         identity: Option<&Identity>,
     ) -> Result<(Lane, NodeId), Trouble> {
-        let mut all = timeout_at(until, self.to(address).lock_owned())
+        let mut all = timeout_at(steps.until().into(), self.to(address).lock_owned())
             .await
             .map_err(|_| Trouble::silence())?;
         all.retain(|it| it.strong_count() > 0);
         if let Some(found) = all.iter().find_map(|it| it.upgrade()?.lane(group, sharing)) {
             return Ok(found);
         }
-        let (stream, _, node) = open(address, group, until, identity).await?;
+        let (stream, _, node) = open(address, group, steps, identity).await?;
         let shared = Shared::start(stream, node);
         all.push(Arc::downgrade(&shared));
         shared.lane(group, sharing).ok_or_else(Trouble::silence)

@@ -6,14 +6,17 @@ use quorate::id::{GroupId, NodeId};
 use quorate_host::__private::Sharing;
 use quorate_host::client::session::{Trouble, welcomed};
 use quorate_host::disk::transient::{PAUSE, is_passing};
-use quorate_host::tls::{Identity, any_node};
+use quorate_host::tls::rustls::pki_types::ServerName;
+use quorate_host::tls::{Identity, any_node, explain_handshake};
 use quorate_host::wire::diagnostics::{IDENTITY, request_under};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::inbox::Inbox;
 use quorate_host::wire::protocol::{Hello, Reply, ReplyBody, Welcome};
+use quorate_std::__private::{Steps, pass_over, tcp, timed_out};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::io;
+use std::net::SocketAddr;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
@@ -88,37 +91,44 @@ pub(crate) async fn greet<T: DeserializeOwned>(
     read(stream, inbox, Kind::Hello, group).await
 }
 
-/// Connects to a node, over TLS if there is an identity.
+/// Connects to a node whose certificate has this name, over TLS if there is an identity.
 pub(crate) async fn connect(
     address: &str,
-    group: GroupId,
-    until: Instant,
-    identity: Option<&Identity>,
+    steps: Steps,
+    (identity, name): (Option<&Identity>, ServerName<'static>),
+    configure: fn(&TcpStream),
 ) -> io::Result<Stream> {
     let open = || async {
-        let stream = connect_tcp(address, until).await?;
-        stream.set_nodelay(true)?;
-        io::Result::Ok(stream)
+        let stream = connect_tcp(address, steps).await?;
+        configure(&stream);
+        stream.set_nodelay(true).map(|()| stream)
     };
-    let secured = Stream::connect(open().await?, identity, any_node(group));
-    match timeout_at(until, secured).await {
+    let secured = Stream::connect(open().await?, identity, name);
+    let secured = timeout_at(steps.until().into(), secured).await;
+    match secured.unwrap_or_else(|late| Err(explain_handshake(late.into()))) {
         // The node may have no TLS yet.
-        Ok(Err(_)) if identity.is_some_and(Identity::allows_plain) => {
-            open().await.map(Stream::Plain)
-        }
-        Ok(secured) => secured,
-        Err(_) => Err(io::ErrorKind::TimedOut.into()),
+        Err(_) if identity.is_some_and(Identity::allows_plain) => open().await.map(Stream::Plain),
+        secured => secured,
     }
 }
 
-/// Tries again until then while this process has, for example, too many open files.
-async fn connect_tcp(address: &str, until: Instant) -> io::Result<TcpStream> {
+/// Tries again while this process has, for example, too many open files.
+async fn connect_tcp(address: &str, steps: Steps) -> io::Result<TcpStream> {
+    let Ok(number) = address.parse::<SocketAddr>() else {
+        // A look-up blocks anyway, so the blocking client connects to names.
+        let name = address.to_owned();
+        let connecting = super::blocking::CALLS.spawn(move || tcp(&name, steps));
+        // That ends in time and says more, unless all threads are busy.
+        let late = Instant::from(steps.end) + PAUSE;
+        let stream = timeout_at(late, connecting).await.map_err(|_| timed_out())???;
+        stream.set_nonblocking(true)?;
+        return TcpStream::from_std(stream);
+    };
+    let until = Instant::from(steps.until());
     loop {
-        let connecting =
-            async { TcpStream::connect(&*super::blocking::resolve(address).await?).await };
-        let connected = timeout_at(until, connecting).await;
+        let connected = timeout_at(until, TcpStream::connect(number)).await;
         let has_time = until.saturating_duration_since(Instant::now()) > PAUSE;
-        match connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
+        match connected.unwrap_or_else(|_| Err(timed_out())) {
             Err(error) if is_passing(&error) && has_time => sleep(PAUSE).await,
             done => return done,
         }
@@ -142,26 +152,30 @@ enum Way {
 pub(super) async fn open(
     address: &str,
     group: GroupId,
-    until: Instant,
+    steps: Steps,
     identity: Option<&Identity>,
 ) -> Result<(Stream, Inbox, NodeId), Trouble> {
-    let connected = connect(address, group, until, identity).await;
-    let mut stream = connected.map_err(|error| Trouble::unreachable(&error))?;
-    let mut inbox = Inbox::default();
-    let greeted = timeout_at(until, greet(&mut stream, &mut inbox, group, &Hello::Client));
-    let welcome = greeted.await.map_err(|_| Trouble::silence())?;
-    let welcome: Welcome = welcome.map_err(|error| Trouble::unwelcomed(&error, group))?;
-    Ok((stream, inbox, welcomed(&welcome)?))
+    let opened = async {
+        let connected = connect(address, steps, (identity, any_node(group)), |_| {}).await;
+        let mut stream = connected.map_err(|error| Trouble::unreachable(&error))?;
+        let mut inbox = Inbox::default();
+        let greeted =
+            timeout_at(steps.until().into(), greet(&mut stream, &mut inbox, group, &Hello::Client));
+        let welcome = greeted.await.map_err(|_| Trouble::silence())?;
+        let welcome: Welcome = welcome.map_err(|error| Trouble::unwelcomed(&error, group))?;
+        Ok((stream, inbox, welcomed(&welcome)?))
+    };
+    opened.await.inspect_err(|_| pass_over(address))
 }
 
 impl Connection {
     pub(crate) async fn open(
         address: &str,
         group: GroupId,
-        until: Instant,
+        steps: Steps,
         identity: Option<&Identity>,
     ) -> Result<(Self, NodeId), Trouble> {
-        let (stream, inbox, node) = open(address, group, until, identity).await?;
+        let (stream, inbox, node) = open(address, group, steps, identity).await?;
         Ok((Self { way: Way::Own(stream, inbox), group }, node))
     }
 
@@ -170,10 +184,10 @@ impl Connection {
         (all, sharing): &(Connections, Sharing),
         address: &str,
         group: GroupId,
-        until: Instant,
+        steps: Steps,
         identity: Option<&Identity>,
     ) -> Result<(Self, NodeId), Trouble> {
-        let (lane, node) = all.lane(address, (group, *sharing), until, identity).await?;
+        let (lane, node) = all.lane(address, (group, *sharing), steps, identity).await?;
         Ok((Self { way: Way::Shared(lane), group }, node))
     }
 

@@ -2,16 +2,16 @@
 //! other until one answers. If a node names the leader, asks the leader next.
 
 use super::session::{CLOSED, Failure, SILENT};
-use crate::wire::frame;
 use crate::wire::introduction::Description;
 use crate::wire::protocol::{Ask, Member, ReplyBody, Request};
 use crate::wire::transfer::Transfer;
+use crate::wire::{connect, frame};
 use quorate::id::{GroupId, Members, NodeId, Slot};
 use std::time::Duration;
 
 /// The pause before a node is asked again.
 const PAUSE: Duration = Duration::from_millis(50);
-/// How long to wait for one node before asking another.
+/// How long to wait for each step of one node, at first, before asking another.
 const ATTEMPT: Duration = Duration::from_secs(1);
 
 /// A request about the group, which is sent until a node answers. Sending it twice must do no harm.
@@ -28,6 +28,8 @@ pub struct AdminRequest {
     /// The node to ask next, if the one that another node has named does not answer.
     resume: Option<usize>,
     pauses: bool,
+    /// How many attempts have taken too long.
+    timeouts: usize,
     /// Whether the group has accepted a request to leave, so that the node is leaving.
     is_leaving: bool,
     /// Whether a node may have taken the request. `None` unless the request [tells that](Self::telling_doubts).
@@ -88,6 +90,7 @@ impl AdminRequest {
             place,
             resume,
             pauses,
+            timeouts: 0,
             is_leaving,
             is_in_doubt: None,
             outcome,
@@ -113,9 +116,17 @@ impl AdminRequest {
             Some(node) => Next::Ask {
                 address: node.address.clone(),
                 ask: self.ask.clone(),
-                within: ATTEMPT.min(left),
+                within: left
+                    .min(connect::patience(ATTEMPT.into(), self.timeouts, self.nodes.len()).into()),
             },
         }
+    }
+
+    /// The time for the whole request. Within that, the host may give each step of an attempt the time of [`Next::Ask`].
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn timeout(&self) -> Duration {
+        self.within
     }
 
     /// The frame to send for [`Next::Ask`].
@@ -211,6 +222,7 @@ impl AdminRequest {
                 failure.to_string()
             }
         };
+        self.timeouts += usize::from(crate::tls::is_timeout(&why));
         if let Some(node) = self.nodes.get_mut(self.place) {
             crate::tls::note_cause(&mut node.why, why);
             node.is_misfit = is_misfit;

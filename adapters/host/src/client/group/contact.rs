@@ -74,9 +74,14 @@ impl Contact {
         identity: Option<Identity>,
     ) -> Self {
         let others = book.others().map(|(_, entry)| entry.address.clone());
-        // At the start, the name may still stand for the node's former address.
-        let name = node.advertise.clone().filter(|it| is_name(it));
-        let own = name.unwrap_or_else(|| written(book.address()));
+        // The node's name may still stand for its former address, or be listed only once the node is ready.
+        let has_name = node.advertise.as_deref().is_some_and(is_name);
+        let own = match node.listen.rsplit_once(':').filter(|_| has_name) {
+            Some(("0.0.0.0", port)) => format!("127.0.0.1:{port}"),
+            Some(("[::]", port)) => format!("[::1]:{port}"),
+            Some(_) => node.listen.clone(),
+            None => written(book.address()),
+        };
         Self::new(std::iter::once(own).chain(others).collect(), group, identity)
     }
 }

@@ -136,6 +136,12 @@ impl Router {
 }
 
 impl Procedure {
+    /// How long all steps of a question may take together.
+    #[must_use]
+    pub fn longest(&self, elapsed: Duration) -> Duration {
+        self.within.saturating_sub(elapsed).min(KnownMembers::LONGEST)
+    }
+
     /// What to do next, `elapsed` after the request began.
     pub fn next(&mut self, elapsed: Duration) -> Next {
         let next = match self.outcome.take() {

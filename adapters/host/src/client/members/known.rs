@@ -47,7 +47,9 @@ fn slots_of(config: &Config) -> Members {
 }
 
 impl KnownMembers {
-    /// How long to wait for one node.
+    /// How long to wait for one node that makes progress.
+    pub const LONGEST: Duration = FETCH;
+    /// How long to wait for each step of one node.
     pub const ATTEMPT: Duration = Duration::from_secs(1);
     /// The pause between two rounds, and how long a request waits before the first.
     pub const PAUSE: Duration = Duration::from_millis(250);

@@ -13,6 +13,7 @@
 
 use super::{ATTEMPT, Asking, Failure, Heard, Next, ReplyOf, Said, SaidOf, Work, WorkOf};
 use crate::service::Service;
+use crate::wire::connect::LOOKING;
 use crate::wire::degraded::{accepting, accepts, age_in};
 use crate::wire::protocol::{Ask, Reply, ReplyBody, Request};
 use quorate::id::{Members, Slot};
@@ -97,11 +98,17 @@ impl<S: Service> Asking<S> {
     /// Until when the host may try to connect to a node for [`Next::Send`].
     #[must_use]
     pub fn connect_by(&self, node: u8) -> Instant {
-        let Some(Accepting { is_refused, .. }) = self.accepting else { return self.deadline() };
+        if self.accepting.is_none() {
+            return self.deadline();
+        }
+        self.sent.0.after(self.haste(node).unwrap_or(ATTEMPT.into())).min(self.deadline())
+    }
+
+    /// How long a node has, if this is a hasty attempt to connect.
+    pub(super) fn haste(&self, node: u8) -> Option<Span> {
+        let is_refused = self.accepting.as_ref()?.is_refused;
         let is_slow = !is_refused && self.nodes.get(usize::from(node)).is_some_and(|it| it.is_slow);
-        let share = Span::from(self.timeout).divided(self.nodes.len() as u64);
-        let patience = if is_slow { Span::from(ATTEMPT) } else { HASTE.min(share) };
-        self.sent.0.after(patience).min(self.deadline())
+        (!is_slow).then(|| HASTE.min(Span::from(self.timeout).divided(self.nodes.len() as u64)))
     }
 
     pub(super) fn detour_ends(&self) -> Option<Instant> {
@@ -127,7 +134,7 @@ impl<S: Service> Asking<S> {
             let was_hasty =
                 has_waited && it.is_some_and(|it| !std::mem::replace(&mut it.is_slow, true));
             let is_refused = self.accepting.as_ref().is_some_and(|it| it.is_refused);
-            self.note_hope(node, was_hasty && !is_refused);
+            self.note_hope(node, (was_hasty || trouble.text.contains(LOOKING)) && !is_refused);
         }
         if let Some(detour) = self.accepting.as_mut().and_then(|it| it.detour.take()) {
             return self.hear_detour(now, detour, heard);
@@ -165,12 +172,13 @@ impl<S: Service> Asking<S> {
         let ((client, sequence), timeout) = (self.alone, Span::from(self.timeout));
         let Some(it) = &mut self.accepting else { return self.go_on(now, held) };
         let end = it.began.after(timeout);
+        self.pace.end = end;
         let (ask, until) = match &it.work {
             Work::Command(command) => {
                 let until = if it.is_strict { end } else { end.max(now.mono.after(STORING)) };
                 (Ask::Submit(replica::Request::Command { client, sequence, command }), until)
             }
-            Work::Query(query) => (Ask::Query(query), end.min(now.mono.after(Span::from(ATTEMPT)))),
+            Work::Query(query) => (Ask::Query(query), end.min(now.mono.after(self.pace.attempt))),
         };
         let is_change = matches!(ask, Ask::Submit(_));
         let request = Request { number: accepting(sequence as u32), ask };

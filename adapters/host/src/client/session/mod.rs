@@ -10,6 +10,7 @@ mod interface;
 mod keyed;
 mod known_group;
 mod nodes;
+mod pace;
 mod single;
 
 pub(super) use failure::{CLOSED, SILENT};
@@ -52,6 +53,7 @@ pub struct Asking<S: Service> {
     next_timeout: Option<Duration>,
     /// The timeout of the present request.
     timeout: Duration,
+    pace: pace::Pace,
     known_group: KnownGroup,
     /// The round of the known group in which the last frame was given to the host.
     round: u64,
@@ -120,6 +122,7 @@ impl<S: Service> Asking<S> {
             timeout,
             known_group: KnownGroup::default(),
             round: 0,
+            pace: pace::Pace::new(),
             given: known.len(),
             known: known.len(),
             nodes: known,
@@ -178,7 +181,10 @@ impl<S: Service> Asking<S> {
     /// How long the host may wait for a node.
     #[must_use]
     pub fn deadline(&self) -> Instant {
-        self.detour_ends().or(self.machine.deadline()).unwrap_or(Instant::ORIGIN)
+        self.detour_ends()
+            .or(self.machine.deadline())
+            .unwrap_or(Instant::ORIGIN)
+            .max(self.pace.grace)
     }
 
     /// Begins a request. Only one may be under way: begin the next after [`Next::Done`].
@@ -201,6 +207,7 @@ impl<S: Service> Asking<S> {
     /// Forgets the last request, and takes the timeout of the next. Refuses a command that no node takes, before a session is opened.
     fn forget_last(&mut self, next: &WorkOf<S>) -> Result<(), Failure> {
         self.timeout = self.next_timeout.take().unwrap_or(self.usual);
+        (self.pace.timeouts, self.pace.end) = (0, Instant::ORIGIN);
         (self.accepting, self.age, self.is_by_lease) = (None, None, false);
         (self.was_crowded_out, self.is_command) = (None, matches!(next, Work::Command(_)));
         self.nodes.iter_mut().for_each(|node| crate::tls::forget_cause(&mut node.why));
@@ -223,7 +230,8 @@ impl<S: Service> Asking<S> {
             Work::Command(_) => Kind::Command,
             Work::Query(_) => Kind::Query,
         };
-        self.machine.prepare(first, Span::from(ATTEMPT).min(within), within);
+        self.pace.end = now.mono.after(within);
+        self.machine.prepare(first, self.pace.attempt.min(within), within);
         self.step(now, Input::Ask { work, kind })
     }
 
@@ -234,6 +242,7 @@ impl<S: Service> Asking<S> {
             let _ = self.identified(now, node, body);
             return Next::Hear { node };
         }
+        self.pace.hear(&heard);
         self.note_presence(now, node, &heard);
         match self.accepting {
             Some(_) => self.hear_anyway(now, node, heard),

@@ -289,7 +289,7 @@ impl Roster {
                     *is_reported = true;
                     io.warn(format!("node {} at {}: {why}", ends.to, ends.address));
                 }
-                None => record.link_failed(io.now.mono, ends),
+                None => record.link_failed(io.now.mono, ends, Some(&failure)),
             },
         }
     }

@@ -1,9 +1,11 @@
 //! The connections that a client opens: one to each member, with a thread that sends on it.
 
 use super::{StartError, handshake, spawn};
+use crate::client::connect::{Steps, pass_over, secured};
 use crate::client::outlet::{Backlog, outlet};
 use crate::client::stream::Stream;
 use quorate::id::{GroupId, Members, Slot};
+use quorate_host::__private::backoff;
 use quorate_host::client::links::{PATIENCE, PAUSE, Waiting, join};
 use quorate_host::config::council::Config;
 use quorate_host::signing::Hello;
@@ -12,7 +14,7 @@ use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::socket::break_when_cut;
 use serde::Serialize;
 use std::io::{self, Write as _};
-use std::net::{Shutdown, TcpStream, ToSocketAddrs as _};
+use std::net::Shutdown;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
@@ -110,6 +112,7 @@ struct Link {
 impl Link {
     /// Sends frames until the links are dropped, whether the member can be reached or not.
     fn run(mut self, waiting: &Backlog<Waiting>) {
+        let mut failing: Option<Instant> = None;
         while let Ok((first, written)) = waiting.next(self.stream.as_ref(), Duration::MAX) {
             if self.is_over.load(Ordering::Relaxed) {
                 return;
@@ -118,9 +121,10 @@ impl Link {
             // If the member has restarted, the old connection is closed. Then the frames go over a new one.
             let was_open = self.stream.is_some();
             let is_sent = self.write(&frames[written..]) || (was_open && self.write(&frames));
-            if !is_sent {
+            failing = (!is_sent).then(|| failing.unwrap_or_else(Instant::now));
+            if let Some(since) = failing {
                 // The frames that waited meanwhile are outdated.
-                thread::sleep(PAUSE);
+                thread::sleep(PAUSE.max(backoff(since.elapsed().into()).into()));
                 waiting.discard(Duration::ZERO);
             }
         }
@@ -128,7 +132,7 @@ impl Link {
 
     fn write(&mut self, frame: &[u8]) -> bool {
         if self.stream.is_none() && !self.is_over.load(Ordering::Relaxed) {
-            self.stream = self.connect().ok();
+            self.stream = self.connect().inspect_err(|_| pass_over(&self.address)).ok();
         }
         let mut rest = frame;
         while let (Some(stream), false) = (&mut self.stream, rest.is_empty()) {
@@ -149,38 +153,15 @@ impl Link {
 
     /// Opens a connection, and proves who connects.
     fn connect(&self) -> Result<Arc<Stream>, frame::Error> {
-        let mut last = io::Error::from(io::ErrorKind::AddrNotAvailable);
-        for address in self.address.to_socket_addrs()? {
-            let open = || {
-                let stream = TcpStream::connect_timeout(&address, PATIENCE)?;
-                stream.set_nodelay(true)?;
-                break_when_cut(&stream);
-                stream.set_write_timeout(Some(PATIENCE))?;
-                stream.set_read_timeout(Some(PATIENCE)).map(|()| stream)
-            };
-            match open() {
-                Ok(stream) => {
-                    let identity = self.identity.as_ref();
-                    let stream =
-                        match Stream::connect(stream, identity, any_member(identity, self.group)) {
-                            // The other member may have no TLS yet.
-                            Err(_) if identity.is_some_and(Identity::allows_plain) => {
-                                Stream::plain(open()?)
-                            }
-                            secured => secured?,
-                        };
-                    let until = Instant::now() + PATIENCE;
-                    let nonce = handshake::read(&stream, Kind::Hello, self.group, until)?;
-                    let hello = (self.greet)(self.to, nonce);
-                    (&stream).write_all(&frame::encode(Kind::Hello, self.group, &hello)?)?;
-                    let stream = Arc::new(stream);
-                    (self.opened)(&stream);
-                    return Ok(stream);
-                }
-                Err(error) => last = error,
-            }
-        }
-        Err(last.into())
+        let (identity, steps) = (self.identity.as_ref(), Steps::of(PATIENCE));
+        let stream = secured(&self.address, steps, identity, any_member(identity, self.group))?;
+        break_when_cut(stream.tcp());
+        let nonce = handshake::read(&stream, Kind::Hello, self.group, steps.until())?;
+        let hello = (self.greet)(self.to, nonce);
+        (&stream).write_all(&frame::encode(Kind::Hello, self.group, &hello)?)?;
+        let stream = Arc::new(stream);
+        (self.opened)(&stream);
+        Ok(stream)
     }
 
     fn close(&mut self) {

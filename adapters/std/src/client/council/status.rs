@@ -1,9 +1,8 @@
 //! Asks the members of a council what they say about themselves.
 
 use super::{handshake, spawn};
-use crate::client::stream::Stream;
+use crate::client::connect::{Steps, secured};
 use quorate::id::{ClientId, Slot};
-use quorate_host::client::links::PATIENCE;
 use quorate_host::config::council::Config;
 use quorate_host::group::council::{MemberStatus, StatusQuestion};
 use quorate_host::signing::{Keys, Reply};
@@ -12,7 +11,6 @@ use quorate_host::storage::council::OpenError;
 use quorate_host::tls::{Identity, any_member};
 use quorate_host::wire::frame::{self, Kind};
 use std::io::{self, Write as _};
-use std::net::{TcpStream, ToSocketAddrs as _};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -41,9 +39,8 @@ pub fn ask(
         let identity = identity.cloned();
         let ask = move || {
             let until = Instant::now() + within;
-            let stream = connect(&address, until)?;
             let name = any_member(identity.as_ref(), group);
-            let stream = Stream::connect(stream, identity.as_ref(), name)?;
+            let stream = secured(&address, Steps::new(within, until), identity.as_ref(), name)?;
             let nonce = handshake::read(&stream, Kind::Hello, group, until)?;
             (&stream).write_all(&frame::encode(Kind::Hello, group, &question.hello(to, nonce))?)?;
             (&stream).write_all(&frame::encode(Kind::Request, group, question.request())?)?;
@@ -58,21 +55,4 @@ pub fn ask(
     }
     let panicked = || Err(io::Error::other("the question has panicked").into());
     Ok(asking.into_iter().map(|(to, it)| (to, it.join().unwrap_or_else(|_| panicked()))).collect())
-}
-
-fn connect(address: &str, until: Instant) -> Result<TcpStream, frame::Error> {
-    let mut last = io::Error::from(io::ErrorKind::AddrNotAvailable);
-    for address in address.to_socket_addrs()? {
-        let left = until.saturating_duration_since(Instant::now()).max(Duration::from_millis(1));
-        match TcpStream::connect_timeout(&address, left) {
-            Ok(stream) => {
-                stream.set_nodelay(true)?;
-                stream.set_write_timeout(Some(PATIENCE))?;
-                stream.set_read_timeout(Some(left))?;
-                return Ok(stream);
-            }
-            Err(error) => last = error,
-        }
-    }
-    Err(last.into())
 }

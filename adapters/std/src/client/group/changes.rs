@@ -2,6 +2,7 @@
 
 use super::Group;
 use crate::client::Connection;
+use crate::client::connect::Steps;
 use quorate_host::client::changes::{Answers, Change, Tracker};
 use quorate_host::client::session::{Failure, Heard, Trouble};
 use quorate_host::service::application::Application;
@@ -84,14 +85,16 @@ impl Changes {
 
 fn ask(tracker: &Tracker, kept: &mut Option<Connection>, identity: Option<&Identity>) -> Answers {
     let (address, group, within) = tracker.node();
-    let (until, lost) = (Instant::now() + within, |error| Heard::Lost(Trouble::lost(&error)));
+    let (steps, lost) =
+        (Steps::within(within, tracker.timeout()), |error| Heard::Lost(Trouble::lost(&error)));
     // The connection is put back only after all answers, so no late answer is taken for another.
     let mut connection = match kept.take() {
         Some(it) => it,
-        None => Connection::open(address, group, until, identity).map_err(Heard::NotReached)?.0,
+        None => Connection::open(address, group, steps, identity).map_err(Heard::NotReached)?.0,
     };
     let mut answers = [const { ReplyBody::Unknown }; 3];
     for (question, answer) in tracker.questions().map_err(lost)?.iter().zip(&mut answers) {
+        let until = steps.until();
         connection.write(question, until).map_err(lost)?;
         let reply: Option<Reply<(), ()>> =
             connection.read(Kind::Reply, group, until).map_err(lost)?;

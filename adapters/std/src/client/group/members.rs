@@ -73,6 +73,7 @@ impl<A: Application> Group<A> {
             match procedure.next(began.elapsed()) {
                 Next::Ask { address, number, within } => {
                     let asked = Instant::now();
+                    let asker = asker.clone().patient(procedure.longest(began.elapsed()));
                     let answer = asker.answer(&address, contact.group, within, number);
                     procedure.hear_answer::<A>(answer.ok().flatten(), asked.elapsed());
                 }

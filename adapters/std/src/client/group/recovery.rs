@@ -17,6 +17,9 @@ use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
 
+/// How long a slow name server and a distant member have to show that the member still runs.
+const LONGEST: Duration = Duration::from_secs(30);
+
 impl<A: Application> Group<A> {
     /// Saves all that the group has acknowledged in a file, for [`restore`]. An existing file is replaced only by a whole backup. In a
     /// cluster, `to` is a folder, which gets all groups, one after the other. The timeout holds for each group, or each part of a database.
@@ -35,7 +38,7 @@ impl<A: Application> Group<A> {
         let certify = |group| SignedRequest::certify(|it| self.sign_for(group, it));
         backup::<A>(
             (&self.router, &nodes),
-            &Asker::new(contact.identity.clone()),
+            &Asker::new(contact.identity.clone()).patient(self.router.timeout()),
             &certify,
             to.as_ref(),
         )
@@ -51,7 +54,8 @@ impl<A: Application> Group<A> {
 /// # Errors
 /// [`Failure::Refused`], also if the folder has data, or if another member runs. So a call that stays in a program erases nothing.
 pub fn restore(node: Recovery, backup: impl AsRef<Path>) -> Result<Recovered, Failure> {
-    begin(node, Some(backup.as_ref()), Asker::new).map_err(Error::into_failure)
+    begin(node, Some(backup.as_ref()), |it| Asker::new(it).patient(LONGEST))
+        .map_err(Error::into_failure)
 }
 
 /// Lets a node that does not run begin a new group with what it has, after most members are lost for good. Its former data moves to a
@@ -62,7 +66,7 @@ pub fn restore(node: Recovery, backup: impl AsRef<Path>) -> Result<Recovered, Fa
 /// # Errors
 /// [`Failure::Refused`], also if another member runs, if the subfolder of an earlier recovery is still there, or if members may lie.
 pub fn recover(node: Recovery) -> Result<Recovered, Failure> {
-    begin(node, None, Asker::new).map_err(Error::into_failure)
+    begin(node, None, |it| Asker::new(it).patient(LONGEST)).map_err(Error::into_failure)
 }
 
 /// The groups of a cluster, as ranges.

@@ -2,7 +2,7 @@
 
 use super::Group;
 use super::changes::Changes;
-use crate::client::{Client, exchange_in};
+use crate::client::{Client, exchange};
 use crate::node::Node;
 use quorate::id::GroupId;
 use quorate_host::__private::{Probe, Sharing, Target, changed_in, member_status};
@@ -18,7 +18,9 @@ use std::thread;
 /// Looks at a node with the blocking client.
 #[must_use]
 pub fn probe(target: Target) -> Arc<Probe> {
-    Probe::new(target, exchange_in)
+    Probe::new(target, |known, address, group, each, frame, identity| {
+        exchange(known, address, group, crate::client::Steps::of(each), frame, identity)
+    })
 }
 
 impl Node {

@@ -108,7 +108,7 @@ impl Signer {
             }
             if self.looking.is_none() {
                 let known = KnownMembers::new(config.clone()).sharing(self.shared.clone());
-                let asker = Asker::new(self.identity.clone());
+                let asker = Asker::new(self.identity.clone()).patient(KnownMembers::LONGEST);
                 let thread = thread::Builder::new().name("members".to_owned());
                 // If the thread cannot be started, the next pause tries again.
                 self.looking = thread.spawn(boxed(move || look::<A>(known, &asker))).ok();

@@ -1,10 +1,10 @@
 //! The connections that a client opens: one to each member, with a task that sends on it.
 
-use crate::client::blocking::resolve;
 use crate::client::secure::Stream;
-use crate::client::stream::{read, write_hello, write_steadily};
+use crate::client::stream::{connect, read, write_hello, write_steadily};
 use crate::task::boxed;
 use quorate::id::{GroupId, Members, Slot};
+use quorate_host::__private::backoff;
 use quorate_host::client::links::{Links, PATIENCE, PAUSE, Put, Waiting, join};
 use quorate_host::config::council::Config;
 use quorate_host::signing::{Hello, Reply};
@@ -12,11 +12,11 @@ use quorate_host::tls::{Identity, any_member};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::inbox::Inbox;
 use quorate_host::wire::socket::break_when_cut;
+use quorate_std::__private::{Steps, pass_over};
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{io, iter};
-use tokio::net::TcpStream;
 use tokio::select;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -96,13 +96,16 @@ struct Link<T, U> {
 impl<T: DeserializeOwned, U> Link<T, U> {
     /// Sends frames until the queue is dropped, whether the member can be reached or not.
     async fn run(mut self, mut waiting: mpsc::UnboundedReceiver<Waiting>) {
+        let mut failing: Option<Instant> = None;
         while let Some(first) = self.next(&mut waiting).await {
             let (frame, _reservations) = join(first, || waiting.try_recv().ok());
             // If the member has restarted, the old connection is closed. Then the frame goes over a new one.
             let was_open = self.stream.is_some();
-            if !(self.write(&frame).await || was_open && self.write(&frame).await) {
+            let is_sent = self.write(&frame).await || was_open && self.write(&frame).await;
+            failing = (!is_sent).then(|| failing.unwrap_or_else(Instant::now));
+            if let Some(since) = failing {
                 // The frames that waited meanwhile are outdated.
-                sleep(PAUSE).await;
+                sleep(PAUSE.max(backoff(since.elapsed().into()).into())).await;
                 while waiting.try_recv().is_ok() {}
             }
         }
@@ -128,7 +131,7 @@ impl<T: DeserializeOwned, U> Link<T, U> {
 
     async fn write(&mut self, frame: &[u8]) -> bool {
         if self.stream.is_none() {
-            self.stream = self.connect().await.ok();
+            self.stream = self.connect().await.inspect_err(|_| pass_over(&self.address)).ok();
         }
         let Some(stream) = &mut self.stream else { return false };
         if write_steadily(stream, frame, PATIENCE).await.is_err() {
@@ -139,37 +142,9 @@ impl<T: DeserializeOwned, U> Link<T, U> {
 
     /// Opens a connection, and proves who connects.
     async fn connect(&mut self) -> Result<Stream, frame::Error> {
-        let mut last = io::Error::from(io::ErrorKind::AddrNotAvailable).into();
-        let found = async { Ok(resolve(&self.address).await?) };
-        for address in within(PATIENCE, found).await? {
-            let open = || within(PATIENCE, async move { Ok(TcpStream::connect(address).await?) });
-            match open().await {
-                Ok(stream) => {
-                    let identity = self.identity.clone();
-                    return match self.greet(stream, identity.as_ref()).await {
-                        // The other member may have no TLS yet.
-                        Err(_) if identity.as_ref().is_some_and(Identity::allows_plain) => {
-                            self.greet(open().await?, None).await
-                        }
-                        greeted => greeted,
-                    };
-                }
-                Err(error) => last = error,
-            }
-        }
-        Err(last)
-    }
-
-    async fn greet(
-        &mut self,
-        stream: TcpStream,
-        identity: Option<&Identity>,
-    ) -> Result<Stream, frame::Error> {
-        stream.set_nodelay(true)?;
-        break_when_cut(&stream);
-        let name = any_member(identity, self.group);
-        let secured = Stream::connect(stream, identity, name);
-        let mut stream = within(PATIENCE, async { Ok(secured.await?) }).await?;
+        let tls = (self.identity.as_ref(), any_member(self.identity.as_ref(), self.group));
+        let mut stream =
+            connect(&self.address, Steps::of(PATIENCE), tls, |it| break_when_cut(it)).await?;
         self.inbox = Inbox::default();
         let nonce = read(&mut stream, &mut self.inbox, Kind::Hello, self.group);
         let hello = (self.greet)(self.to, within(PATIENCE, nonce).await?);

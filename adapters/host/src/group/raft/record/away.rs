@@ -60,14 +60,20 @@ impl GroupRecord {
         });
     }
 
-    /// An attempt to connect has failed.
-    pub(crate) fn link_failed(&mut self, now: Instant, ends: &Ends) {
+    /// An attempt to connect has failed, for this reason.
+    pub(crate) fn link_failed(
+        &mut self,
+        now: Instant,
+        ends: &Ends,
+        why: Option<&dyn std::fmt::Display>,
+    ) {
         let Some(away) = self.away.get_mut(&ends.to) else { return };
         if now >= away.told_at.map_or(away.since.after(PATIENCE), |at| at.after(AGAIN)) {
             away.told_at = Some(now);
             let passed = readable(now.since(away.since));
             self.log_link(ends, "no_connection", |to| {
-                format!("there has been no connection to {to} for {passed}")
+                let why = why.map(|it| format!(": {it}")).unwrap_or_default();
+                format!("there has been no connection to {to} for {passed}{why}")
             });
         }
     }
@@ -93,11 +99,11 @@ mod tests {
         let ends = Ends { group, hello: Hello::Client, to, address };
         let at = |secs| Instant::ORIGIN.after(Span::secs(secs));
         record.link_begun(at(0), &ends);
-        record.link_failed(at(4), &ends);
+        record.link_failed(at(4), &ends, None);
         record.link_opened(at(4), &ends);
         record.link_lost(at(10), &ends, &ErrorKind::ConnectionReset.into());
         record.link_begun(at(11), &ends);
-        [20, 609, 610, 611].into_iter().for_each(|secs| record.link_failed(at(secs), &ends));
+        [20, 609, 610, 611].into_iter().for_each(|secs| record.link_failed(at(secs), &ends, None));
         record.link_opened(at(700), &ends);
         let reasons: Vec<_> = record.to_log.iter().filter_map(|it| it.reason).collect();
         assert_eq!(reasons, ["connection_lost", "no_connection", "connection_back"]);

@@ -29,7 +29,7 @@ use std::sync::Arc;
 
 /// The pause between two questions for a newer generation, and how long a node has for its answer.
 const BETWEEN: Span = Span::millis(100);
-const WITHIN: Span = Span::millis(500);
+const WITHIN: Span = Span::secs(1);
 /// How much a member may want to say while its promise is written. More counts as lost.
 const UNSAID: usize = 4_096;
 

@@ -1,0 +1,177 @@
+//! How members and clients get from a name to a connection, without sockets and clock.
+
+use quorate::time::{Instant, Span};
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+
+/// How long an attempt runs alone (the *connection attempt delay* of RFC 8305).
+const STAGGER: Span = Span::millis(250);
+/// The most addresses of one race.
+const ADDRESSES: usize = 64;
+/// How long a look-up has before the answer of the last one is used, and how old that answer may be.
+const PROMPT: Span = Span::millis(50);
+const USABLE: Span = Span::secs(30);
+
+/// What is said of a node whose name the name server has not answered yet.
+pub const LOOKING: &str = "timed out looking up its name: check the name server";
+
+/// The least pause before the next attempt to connect, when attempts have failed for so long.
+#[must_use]
+pub fn backoff(failing: Span) -> Span {
+    failing.divided(32).min(Span::millis(500))
+}
+
+/// The same before the next look-up.
+fn lookup_backoff(failing: Span) -> Span {
+    failing.divided(8).min(Span::secs(2))
+}
+
+/// How long a step may take after so many timeouts with these nodes: twice the usual time in every second round, four times in every
+/// fourth, and so on. So no distance is too long, and most attempts on a dead node stay short.
+pub(crate) fn patience(usual: Span, timeouts: usize, nodes: usize) -> Span {
+    usual.times(2_u64.saturating_pow((timeouts / nodes.max(1)).trailing_ones()))
+}
+
+/// Tries the addresses of a name as RFC 8305 says: the families take turns, and an attempt begins when the one before has failed or has
+/// run for a moment. `T` is the host's socket.
+#[derive(Debug)]
+pub struct Race<T> {
+    known: Vec<SocketAddr>,
+    rest: VecDeque<SocketAddr>,
+    running: Vec<(SocketAddr, T)>,
+    next_at: Instant,
+}
+
+impl<T> Default for Race<T> {
+    fn default() -> Self {
+        Self {
+            known: Vec::new(),
+            rest: VecDeque::new(),
+            running: Vec::new(),
+            next_at: Instant::ORIGIN,
+        }
+    }
+}
+
+impl<T> Race<T> {
+    /// Adds those of these addresses that are new.
+    pub fn add(&mut self, found: &[SocketAddr]) {
+        let first = found.first().map(SocketAddr::is_ipv4);
+        let (same, other): (Vec<SocketAddr>, _) =
+            found.iter().partition(|it| Some(it.is_ipv4()) == first);
+        for &address in (0..found.len()).flat_map(|at| [same.get(at), other.get(at)]).flatten() {
+            if self.known.len() < ADDRESSES && !self.known.contains(&address) {
+                self.known.push(address);
+                self.rest.push_back(address);
+            }
+        }
+    }
+
+    /// The address to try now.
+    pub fn due(&mut self, now: Instant) -> Option<SocketAddr> {
+        if now < self.next_at { None } else { self.rest.pop_front() }
+    }
+
+    /// When the next address is due, if one is left.
+    #[must_use]
+    pub fn deadline(&self) -> Option<Instant> {
+        self.rest.front().map(|_| self.next_at)
+    }
+
+    /// An attempt has begun.
+    pub fn begun(&mut self, now: Instant, address: SocketAddr, socket: T) {
+        self.next_at = now.after(STAGGER);
+        self.running.push((address, socket));
+    }
+
+    /// The attempts that run.
+    pub fn running(&self) -> impl Iterator<Item = &T> {
+        self.running.iter().map(|it| &it.1)
+    }
+
+    /// Takes out the first attempt that has ended, in either way.
+    pub fn take(&mut self, mut has_ended: impl FnMut(&T) -> bool) -> Option<(SocketAddr, T)> {
+        let place = self.running.iter().position(|it| has_ended(&it.1))?;
+        self.next_at = Instant::ORIGIN;
+        Some(self.running.remove(place))
+    }
+
+    /// Gives up the attempts that run. Their addresses come again, if the race goes on because the winner is refused.
+    pub(crate) fn suspend(&mut self) -> Vec<T> {
+        self.rest.extend(self.running.iter().map(|it| it.0));
+        self.running.drain(..).map(|it| it.1).collect()
+    }
+
+    /// Whether all addresses have failed.
+    #[must_use]
+    pub fn is_lost(&self) -> bool {
+        self.rest.is_empty() && self.running.is_empty()
+    }
+}
+
+/// What a node, or the clients of a process, know of one name. One look-up runs at a time, and an answer that is too late for its caller serves
+/// the next.
+#[derive(Debug, Default)]
+pub struct Lookup {
+    running_since: Option<Instant>,
+    /// When the first and the last answer came.
+    answered: Option<(Instant, Instant)>,
+    found: Vec<SocketAddr>,
+    failure: Option<String>,
+    passed_over: usize,
+}
+
+impl Lookup {
+    pub(crate) fn is_due(&self, now: Instant) -> bool {
+        let rested = |(first, last): (Instant, Instant)| {
+            now.since(last) >= lookup_backoff(last.since(first)).max(PROMPT)
+        };
+        !self.is_running() && self.answered.is_none_or(rested)
+    }
+
+    /// Whether the host must look the name up now, and then call [`end`](Self::end).
+    pub fn begin(&mut self, now: Instant) -> bool {
+        let begins = self.is_due(now);
+        if begins {
+            if self.answered.is_some_and(|it| now.since(it.1) > USABLE) {
+                *self = Self::default();
+            }
+            self.running_since = Some(now);
+        }
+        begins
+    }
+
+    /// Takes the answer.
+    pub fn end(&mut self, now: Instant, answer: Result<Vec<SocketAddr>, String>) {
+        self.answered = Some((self.answered.map_or(now, |it| it.0), now));
+        (self.running_since, self.failure) = (None, answer.as_ref().err().cloned());
+        self.found = answer.unwrap_or_default();
+    }
+
+    /// Whether an answer is awaited.
+    #[must_use]
+    pub const fn is_running(&self) -> bool {
+        self.running_since.is_some()
+    }
+
+    /// Why the last look-up has failed.
+    #[must_use]
+    pub fn failure(&self) -> Option<&str> {
+        self.failure.as_deref()
+    }
+
+    /// The addresses that may be tried now.
+    #[must_use]
+    pub fn addresses(&self, now: Instant) -> Vec<SocketAddr> {
+        let waits = self.running_since.is_some_and(|it| now.since(it) < PROMPT);
+        let mut all = if waits { Vec::new() } else { self.found.clone() };
+        let first = self.passed_over % all.len().max(1);
+        all.rotate_left(first);
+        all
+    }
+
+    /// Lets the next race begin at another address, because the last has led to no node that answers.
+    pub const fn pass_over(&mut self) {
+        self.passed_over = self.passed_over.wrapping_add(1);
+    }
+}
