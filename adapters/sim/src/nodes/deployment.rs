@@ -29,6 +29,7 @@ use quorate_host::group::hybrid_cluster;
 use quorate_host::service::rules::Policy;
 use quorate_host::sorted::{SortedMap, SortedSet};
 use std::net::IpAddr;
+use std::sync::{Arc, Mutex};
 
 /// The number of the one timer of all clients that sign.
 const SIGNERS: usize = usize::MAX;
@@ -41,7 +42,7 @@ pub(super) enum Due {
         process: u64,
         job: u64,
     },
-    /// A job that has applied commands to a slow database ends.
+    /// A job that has applied commands to a slow database, or has asked a slow name server, ends.
     Result(u64, Box<quorate_host::server::Input>),
 }
 
@@ -53,6 +54,7 @@ pub(super) struct Deployment {
     pub(super) settings: Settings,
     pub(super) nodes: Vec<Node>,
     pub(super) connections: Connections,
+    pub(super) names: Arc<Mutex<super::names::NameServer>>,
     pub(super) lines: Lines,
     pub(super) callers: Callers,
     pub(super) signers: Signers,
@@ -106,6 +108,7 @@ impl Deployment {
             world,
             nodes: Vec::new(),
             connections: Connections::new(),
+            names: Arc::default(),
             lines: Lines::new(),
             callers: Callers::default(),
             signers: Signers::default(),

@@ -143,7 +143,7 @@ impl File {
         for &(id, address) in members {
             let _ = writeln!(text, "[[member]]\n{}\naddress = '{}'", named(id), written(address));
             if kind.is_hybrid() {
-                let _ = writeln!(text, "council = '{}'", kind.signed_port(address));
+                let _ = writeln!(text, "council = '{}'", written(kind.signed_port(address)));
             }
             if kind.is_signed() {
                 let _ = writeln!(text, "key = '{}'", keys_of(id).public());

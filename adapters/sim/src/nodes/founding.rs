@@ -153,6 +153,9 @@ impl Deployment {
         if self.nodes[at].is_copy {
             return Ok(());
         }
+        if self.settings.has_names {
+            super::platform::locked(&self.names).renumber(self.world.now % self.settings.election);
+        }
         let (former, address) = (self.nodes[at].address, self.new_address());
         let group = self.nodes[at].group;
         let mut others = (0..self.nodes.len()).filter(|it| self.nodes[*it].group != group);

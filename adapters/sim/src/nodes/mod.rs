@@ -47,6 +47,7 @@ mod founding;
 mod liar;
 mod lifetime;
 mod lines;
+mod names;
 mod node;
 mod notes;
 mod operator;

@@ -52,6 +52,7 @@ pub(super) struct Computer {
     pub(super) incarnation: u64,
     /// The number of the machine's boot, and its wall clock less its uptime.
     pub(super) boot: (u64, Wall),
+    pub(super) names: Arc<Mutex<super::names::NameServer>>,
     pub(super) rng: Arc<Mutex<Rng>>,
     pub(super) databases: Option<super::database::Databases>,
 }
@@ -90,7 +91,7 @@ impl Platform for Computer {
     }
 
     fn resolve(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
-        resolved(address).map(|it| vec![it]).ok_or_else(|| ErrorKind::NotFound.into())
+        locked(&self.names).answer(address).ok_or_else(|| ErrorKind::NotFound.into())
     }
 
     fn random(&self) -> u64 {

@@ -6,7 +6,7 @@ use super::deployment::{Deployment, Due, self_name};
 use super::event_loop::EventLoop;
 use super::files::Flags;
 use super::node::Damage;
-use super::platform::{Computer, resolved};
+use super::platform::{Computer, locked, resolved};
 use super::state::State;
 use super::tcp::{End, Owner};
 use crate::swarm::hash::fold;
@@ -91,6 +91,7 @@ impl Deployment {
             incarnation,
             boot: (node.booted_at, node.clocks.show(node.booted_at).wall.unwrap_or_default()),
             rng,
+            names: Arc::clone(&self.names),
             databases: self.databases.as_ref().map(|it| it.0.in_group(node.group)),
         }
     }
@@ -286,6 +287,7 @@ impl Deployment {
             return self.world.after(delay, Due::Job { process, job });
         }
         self.programs.enter(at);
+        let (names, asked) = (Arc::clone(&self.names), locked(&self.names).questions);
         let (extends, databases) = (job.is_multiple_of(2), self.databases.clone());
         if let Some(Process { event_loop: EventLoop { server, inputs, .. }, jobs, .. }) =
             self.woken(process)
@@ -296,7 +298,9 @@ impl Deployment {
                 server.extend(&mut job);
             }
             let result = job.run();
-            match databases.map_or(0, |(all, each)| all.take_applied() * each) {
+            let names = locked(&names);
+            let looking = (names.questions - asked) * names.delay;
+            match looking + databases.map_or(0, |(all, each)| all.take_applied() * each) {
                 0 => inputs.push(result),
                 took => {
                     let delay = self.about(took);
@@ -419,7 +423,7 @@ impl Deployment {
         let Some(output) = process.perform(output).map_err(broken)? else { return Ok(()) };
         match output {
             Output::Connect(dial) => {
-                let ends = (self.nodes[at].address.ip(), dial.address());
+                let ends = (self.nodes[at].address.ip(), locked(&self.names).route(dial.address()));
                 let stream = Stream::dialed(*dial);
                 let owner = Owner::Node(process.number, stream.id());
                 let end = self.dial(owner, ends, None, self.settings.window);

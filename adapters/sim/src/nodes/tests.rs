@@ -3,6 +3,7 @@
 use super::Kind;
 use super::deployment::Deployment;
 use super::files::GROUP;
+use super::platform::locked;
 use super::tenants::Tenancy;
 use crate::swarm::oracle::{Verdict, Violation};
 use crate::world::SECOND;
@@ -90,4 +91,25 @@ fn a_group_with_too_few_voters_is_noticed() {
     it.console.is_quiet = false;
     it.sleep(5 * SECOND).unwrap();
     assert_eq!(it.check_tolerance(GROUP).unwrap_err().oracle, "N11");
+}
+
+#[test]
+fn a_lease_outlives_a_restart_of_all_nodes_at_new_addresses_behind_slow_names() {
+    for &kind in Kind::REPLACEABLE {
+        let mut it = Deployment::new(0, kind, false);
+        (it.settings.nodes, it.settings.replicas, it.settings.has_names) = (4, 4, true);
+        locked(&it.names).is_strict = true;
+        it.add_group(0, 4);
+        it.add_clients(0, 0);
+        it.create_groups().unwrap();
+        it.sleep(3 * SECOND).unwrap();
+        it.console.is_quiet = true;
+        let own = Tenancy { scope: "contended", ..BATON };
+        assert!(it.hold(own, 3_600 * SECOND).unwrap(), "{kind}");
+        (0..4).for_each(|at| it.stop(at, false));
+        locked(&it.names).renumber(3 * SECOND);
+        let stopped_at = it.world.now;
+        assert!(!it.hold(own.rival(), SECOND).unwrap(), "{kind}");
+        assert!(it.world.now > stopped_at + SECOND, "{kind} has not waited for the names");
+    }
 }

@@ -117,7 +117,7 @@ impl Deployment {
                 self.operate_cluster(&file, &|it| it.add_node(id, &mut drop).map(drop))
             }
             File::Hybrid(_) => {
-                let council = Kind::Hybrid.signed_port(address).to_string();
+                let council = self.settings.written(Kind::Hybrid.signed_port(address));
                 let (address, key) =
                     (self.settings.written(address), keys_of(id.number()).public());
                 let new = NewMember::hybrid(id, &address, &council, key);
