@@ -16,7 +16,7 @@ mod verify;
 pub use accusation::Accusation;
 pub use checked::{Checked, Rejected};
 pub use sign::{Name, Sign};
-pub use signature::Signature;
+pub use signature::{Path, Plain, Signature};
 pub use signed::{
     Begun, Certificate, Proofs, Signed, SignedNewView, SignedPrepared, SignedStable,
     SignedViewChange,

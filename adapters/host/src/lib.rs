@@ -138,6 +138,7 @@ pub mod __private {
     pub use crate::service::application::former::{read_former, write_former};
     pub use crate::service::application::shape::check_upgrade;
     pub use crate::service::canonical::Canonical;
+    pub use crate::signing::signer::sign_under_one_root;
     pub use crate::storage::unmerged::on_platform::merge_commands;
     pub use crate::wire::census::{Census, Condition, GroupHealth, Presence};
     pub use crate::wire::connect::{LOOKING, Lookup, Race, backoff};

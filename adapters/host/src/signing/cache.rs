@@ -17,17 +17,14 @@ use std::collections::VecDeque;
 pub(super) const SHARE: usize = 3 * SLOTS;
 /// How many signatures of one client are remembered.
 const OF_A_CLIENT: usize = 4;
-/// How many [shared](super::shared) signatures are remembered. They have no share, because several client IDs use one. A flood of
-/// them can make each request cost a check, as it does without sharing.
-const ROOTS: usize = 4_096;
 
 /// The cache.
 #[derive(Debug, Default)]
-pub(super) struct SignatureCache(SortedMap<Speaker, Share>, Share);
+pub(super) struct SignatureCache(SortedMap<Speaker, Share>);
 
 #[derive(Debug, Default)]
-struct Share {
-    known: SortedSet<Digest>,
+pub(super) struct Share {
+    pub(super) known: SortedSet<Digest>,
     order: VecDeque<Digest>,
 }
 
@@ -52,19 +49,10 @@ impl SignatureCache {
         let most = if matches!(signer, Speaker::Member(_)) { SHARE } else { OF_A_CLIENT };
         self.0.entry(signer).or_default().insert(name, most);
     }
-
-    /// The name of a shared signature must cover the key too.
-    pub(super) fn contains_root(&self, name: &Digest) -> bool {
-        self.1.known.contains(name)
-    }
-
-    pub(super) fn insert_root(&mut self, name: Digest) {
-        self.1.insert(name, ROOTS);
-    }
 }
 
 impl Share {
-    fn insert(&mut self, name: Digest, most: usize) {
+    pub(super) fn insert(&mut self, name: Digest, most: usize) {
         if !self.known.insert(name) {
             return;
         }

@@ -35,12 +35,15 @@
 //!
 //! A signature that was checked once is remembered, because a view-change message consists mostly of votes
 //! that its receiver has already checked. Many requests of one key, and many replies of one member, can share a signature (`shared`).
+//! So can all that a node with many groups says in one turn (`draft`).
 
 #![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 mod cache;
 mod decree;
+pub(crate) mod deferred;
+mod draft;
 pub mod evidence;
 mod former_keys;
 mod hash;
@@ -48,8 +51,9 @@ mod hello;
 mod keys;
 pub(crate) mod queues;
 mod roll;
+mod roots;
 pub(crate) mod shared;
-mod signer;
+pub(crate) mod signer;
 pub(crate) mod speed;
 mod validity;
 mod verifier;
@@ -59,6 +63,7 @@ pub(crate) mod words;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use draft::Draft;
 pub use former_keys::FormerKeys;
 pub use hash::{LogHash, LogHasher};
 pub use hash::{command_digest, payload_digest, result_digest, state_digest, statement_digest};
@@ -66,6 +71,7 @@ pub use hello::{Hello, Speaker, nonce};
 pub use keys::{Keys, KeysError, PublicKey};
 pub use quorate::__private::certificates::{Accusation, Checked, Kept, Rejected};
 pub use roll::{Roll, RollError};
+pub(crate) use roots::{Paths, Roots};
 pub(crate) use signer::Unsigned;
 pub use signer::{NotMine, Signer};
 pub use verifier::{Checks, Verifier};

@@ -11,6 +11,7 @@
 use super::hash::{context, digest};
 use super::keys::Keys;
 use super::wire::{MOST_COMMAND, Signature};
+use quorate::__private::certificates::Path;
 use quorate::id::Digest;
 
 /// The most statements with one signature.
@@ -25,15 +26,6 @@ pub(crate) const EMPTY: [u8; 10] = *b"\0\0\xffshared\xff";
 /// What the signed bytes of a root begin with. No [statement](quorate::pbft::statement) does.
 const DOMAIN: &[u8] = b"quorate root 1\0";
 
-/// The way from a leaf to the root.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Path<'a> {
-    /// The other child of each node on the way.
-    siblings: &'a [[u8; 32]],
-    /// A bit for each of them, which is set if it is the left child.
-    sides: u8,
-}
-
 /// The content of a command or a result, and the path after it if there is one.
 pub(crate) fn split(bytes: &[u8]) -> (&[u8], Option<Path<'_>>) {
     let read = || {
@@ -46,19 +38,13 @@ pub(crate) fn split(bytes: &[u8]) -> (&[u8], Option<Path<'_>>) {
     read().unwrap_or((bytes, None))
 }
 
-impl Path<'_> {
-    pub(super) const fn is_empty(self) -> bool {
-        self.siblings.is_empty()
-    }
-
-    /// What was signed, if these signed bytes of a statement are a leaf.
-    pub(super) fn signed_bytes(self, statement: &[u8]) -> Vec<u8> {
-        let step = |own: Digest, (level, other): (usize, &[u8; 32])| match self.sides >> level & 1 {
-            0 => parent(own.bytes(), other),
-            _ => parent(other, own.bytes()),
-        };
-        [DOMAIN, self.siblings.iter().enumerate().fold(leaf(statement), step).bytes()].concat()
-    }
+/// What was signed, if these signed bytes of a statement are a leaf.
+pub(super) fn root_of(statement: &[u8], path: Path<'_>) -> Vec<u8> {
+    let step = |own: Digest, (level, other): (usize, &[u8; 32])| match path.sides >> level & 1 {
+        0 => parent(own.bytes(), other),
+        _ => parent(other, own.bytes()),
+    };
+    [DOMAIN, path.siblings.iter().enumerate().fold(leaf(statement), step).bytes()].concat()
 }
 
 fn leaf(statement: &[u8]) -> Digest {
@@ -74,6 +60,12 @@ pub(super) fn sign(
     keys: &Keys,
     statements: impl Iterator<Item = Vec<u8>>,
 ) -> (Signature, Vec<Vec<u8>>) {
+    let (root, paths) = tree(statements);
+    (keys.sign(&root), paths)
+}
+
+/// The bytes to sign for these statements, and their paths.
+pub(super) fn tree(statements: impl Iterator<Item = Vec<u8>>) -> (Vec<u8>, Vec<Vec<u8>>) {
     let mut level = Vec::from_iter(statements.map(|it| leaf(&it)));
     let mut paths = vec![Vec::new(); level.len()];
     // No statement has this digest.
@@ -92,5 +84,5 @@ pub(super) fn sign(
         path.extend([place, depth].iter().chain(EMPTY.iter().skip(2)));
     }
     let root = level.first().unwrap_or(&Digest::NULL);
-    (keys.sign(&[DOMAIN, root.bytes()].concat()), paths)
+    ([DOMAIN, root.bytes()].concat(), paths)
 }

@@ -5,6 +5,7 @@ use super::hash::{result_digest, signed_bytes, statement_digest};
 use super::hello::{Hello, Speaker};
 use super::keys::Keys;
 use super::roll::Roll;
+use super::roots::Roots;
 use super::shared;
 use super::wire::{Proofs, Reply, Request, Signature, Signed, SignedNewView, SignedViewChange};
 use quorate::__private::certificates::{Name, Sign};
@@ -13,6 +14,7 @@ use quorate::id::{ClientId, Digest, Slot, View};
 use quorate::pbft::{Message, Scope, Statement, ViewChange};
 use quorate::state_machine::Position;
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Signs as one member.
@@ -22,6 +24,7 @@ pub struct Signer {
     scope: Scope,
     me: Slot,
     made: AtomicU64,
+    pub(crate) roots: Arc<Roots>,
 }
 
 /// The answer to a request that was ordered.
@@ -35,7 +38,12 @@ pub(crate) struct Unsigned {
 }
 
 impl Unsigned {
-    /// A reply that stays within its node. No client would accept it.
+    /// Whether its reply may have a path.
+    pub(crate) const fn shares(&self) -> bool {
+        self.may_share && self.result.len() <= SHARED_BYTES
+    }
+
+    /// A reply that stays within its node, unless that signs it.
     pub(crate) fn without_signature(self, from: Slot) -> Option<Reply> {
         let Self { client, sequence, at: Position { entry, stamp }, may_share, .. } = self;
         let (mut result, signature) = (List::new(), Signature::from_bytes(&[0; 64]));
@@ -69,7 +77,7 @@ impl Signer {
     pub fn new(keys: Keys, roll: &Roll, scope: Scope, me: Slot) -> Result<Self, NotMine> {
         match roll.member(me) {
             Some(known) if known.as_ref() == keys.public().bytes() => {
-                Ok(Self { keys, scope, me, made: AtomicU64::new(0) })
+                Ok(Self { keys, scope, me, made: AtomicU64::new(0), roots: Arc::default() })
             }
             _ => Err(NotMine),
         }
@@ -78,7 +86,14 @@ impl Signer {
     /// The keys, for one signature.
     fn counted(&self) -> &Keys {
         self.made.fetch_add(1, Ordering::Relaxed);
+        self.roots.count_made();
         &self.keys
+    }
+
+    /// Counts a statement that the node signs for it. Returns the scope for that.
+    pub(crate) fn count_draft(&self) -> Scope {
+        self.made.fetch_add(1, Ordering::Relaxed);
+        self.scope
     }
 
     /// How many signatures it has made.
@@ -142,8 +157,7 @@ impl Signer {
 
     /// Signs answers with as few signatures as their clients allow. Leaves out those that are too long for a frame.
     pub(crate) fn replies(&self, answers: Vec<Unsigned>) -> Vec<Reply> {
-        let (sharing, others): (Vec<_>, Vec<_>) =
-            answers.into_iter().partition(|it| it.may_share && it.result.len() <= SHARED_BYTES);
+        let (sharing, others): (Vec<_>, Vec<_>) = answers.into_iter().partition(Unsigned::shares);
         let alone =
             |it: &Unsigned, result: &[u8]| self.reply(it.client, it.sequence, it.at, result, false);
         let mut replies = Vec::from_iter(others.iter().filter_map(|it| alone(it, &it.result)));
@@ -201,4 +215,15 @@ impl Sign<Signature> for Signer {
     fn sign(&self, statement: &Statement<'_>) -> Signature {
         self.counted().sign(&signed_bytes(statement, &self.scope, self.me))
     }
+}
+
+/// Signs up to 32 messages with one signature, for liars in tests.
+#[must_use]
+pub fn sign_under_one_root(by: &Signer, all: &[Message]) -> Vec<Signed<Message>> {
+    let leaves = all.iter().map(|it| signed_bytes(&(*it).into(), &by.scope, by.me));
+    let (root, paths) = shared::sign(by.counted(), leaves);
+    let signed = |(&what, path): (&Message, Vec<u8>)| {
+        Some(Signed { from: by.me, what, signature: shared::split(&path).1?.to(&root)? })
+    };
+    all.iter().zip(paths).filter_map(signed).collect()
 }

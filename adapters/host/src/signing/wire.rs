@@ -37,6 +37,20 @@ pub type SignedNewView = certificates::SignedNewView<Signature>;
 /// lie.
 pub const MOST_COMMAND: usize = MOST_REQUEST - 100;
 
+/// Every program must split a payload into the same requests, also if a liar has chosen the bytes of a signature in it.
+mod plain {
+    use quorate::__private::certificates::{Plain, Signature};
+    use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer};
+
+    pub(super) fn serialize<S: Serializer>(it: &Signature, to: S) -> Result<S::Ok, S::Error> {
+        Plain::of(it).serialize(to)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Signature, D::Error> {
+        Plain::deserialize(from).map(Plain::signature)
+    }
+}
+
 /// A client's request.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Request {
@@ -48,6 +62,7 @@ pub struct Request {
     #[serde(with = "crate::wire::bytes")]
     pub command: List<u8, MOST_COMMAND>,
     /// The client's signature.
+    #[serde(with = "plain")]
     pub signature: Signature,
 }
 
@@ -68,14 +83,13 @@ impl Request {
         Some(Self { client, sequence, command: bytes, signature })
     }
 
-    /// Signs requests of clients with one key, each as client, sequence number and command. They [share](shared) one signature, so
+    /// Signs requests of clients with one key, each as scope, client, sequence number and command. They [share](shared) one signature, so
     /// there must be at most [`shared::MOST`]. `None` if a command is too long with its path.
     pub(crate) fn sign_together(
         keys: &Keys,
-        scope: &Scope,
-        all: &[(ClientId, u64, &[u8])],
+        all: &[(&Scope, ClientId, u64, &[u8])],
     ) -> Option<Vec<Self>> {
-        if let &[(client, sequence, command)] = all {
+        if let &[(scope, client, sequence, command)] = all {
             return Some(vec![Self::sign(
                 keys,
                 scope,
@@ -84,14 +98,15 @@ impl Request {
                 &[command, &shared::EMPTY].concat(),
             )?]);
         }
-        let said = all.iter().map(|&(client, sequence, it)| Statement::Request {
-            client,
-            sequence,
-            command: command_digest(it),
+        let said = all.iter().map(|&(scope, client, sequence, it)| {
+            signed_bytes(
+                &Statement::Request { client, sequence, command: command_digest(it) },
+                scope,
+                CLIENT,
+            )
         });
-        let (signature, paths) =
-            shared::sign(keys, said.map(|it| signed_bytes(&it, scope, CLIENT)));
-        let request = |(&(client, sequence, content), path): (&(ClientId, u64, &[u8]), Vec<u8>)| {
+        let (signature, paths) = shared::sign(keys, said);
+        let request = |(&(_, client, sequence, content), path): (&(_, _, _, &[u8]), Vec<u8>)| {
             let mut command = List::new();
             command.extend(&[content, &path].concat()).ok()?;
             Some(Self { client, sequence, command, signature })
@@ -142,6 +157,7 @@ pub struct Reply {
     /// Whether the answer comes from the member's current state, so that the request was not ordered.
     pub is_stale: bool,
     /// The member's signature.
+    #[serde(with = "plain")]
     pub signature: Signature,
 }
 

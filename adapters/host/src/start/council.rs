@@ -12,7 +12,8 @@ use crate::group::hybrid;
 use crate::observer::Durations;
 use crate::service::{Service, rules};
 use crate::signing::{
-    FormerKeys, Keys, PublicKey, Rejected, Signer, Verifier, payload_digest, state_digest,
+    FormerKeys, Keys, Paths, PublicKey, Rejected, Roots, Signer, Verifier, payload_digest,
+    state_digest,
 };
 use crate::storage::council::{Entry, LoggedStates, OpenError, Proof, Store, Stored};
 use crate::storage::evidence;
@@ -159,7 +160,7 @@ fn recover<S: Service, D: Disk>(
     let member = recover_from(
         config,
         beginning,
-        keys,
+        (keys, Arc::default(), Paths::Never),
         (stored, Arc::clone(&syncs)),
         rules::at_first(state),
     )?;
@@ -171,7 +172,7 @@ fn recover<S: Service, D: Disk>(
 pub(super) fn recover_from<S: Service>(
     config: &Config,
     beginning: Beginning,
-    keys: Keys,
+    (keys, roots, paths): (Keys, Arc<Roots>, Paths),
     (Stored { boot, entries, states }, syncs): (Stored, Arc<Durations>),
     state: S,
 ) -> Result<Member<S>, OpenError> {
@@ -182,11 +183,14 @@ pub(super) fn recover_from<S: Service>(
     if let Some((floor, _)) = &beginning.floor {
         pbft.floor = *floor;
     }
-    let verifier = Verifier::new(roll.clone(), scope, &pbft);
+    let mut verifier = Verifier::new(roll.clone(), scope, &pbft);
+    // The log has a path only if the node has allowed that before.
+    (verifier.roots, verifier.paths) = (Arc::clone(&roots), Paths::Always);
     for keys in former_keys(&entries, &verifier.member_keys(), config.window)? {
         verifier.accept_former_keys(keys).map_err(OpenError::Roll)?;
     }
-    let signer = Signer::new(keys, &roll, scope, pbft.me).map_err(OpenError::NotMine)?;
+    let mut signer = Signer::new(keys, &roll, scope, pbft.me).map_err(OpenError::NotMine)?;
+    signer.roots = roots;
     let clock = hlc::Config { max_offset: pbft.max_offset, reserve: None };
     let setup = council::Config { pbft, clock, epoch: scope.epoch, depth: config.depth };
     let council = Council::new(setup, state).map_err(OpenError::Machine)?;
@@ -209,7 +213,10 @@ pub(super) fn recover_from<S: Service>(
             Entry::Write(write, proof) => {
                 let record = match proof {
                     Proof::None => (write, None, None),
-                    Proof::Some(it) => (write, Some(it), None),
+                    Proof::Some(mut it) => {
+                        signer.complete(&write, &mut it);
+                        (write, Some(it), None)
+                    }
                     Proof::NewView(it) => (write, None, Some(*it)),
                 };
                 core.replay(record, &signer, &verifier).map_err(explain)?;
@@ -217,6 +224,7 @@ pub(super) fn recover_from<S: Service>(
         }
     }
     core.resume(beginning.floor.into_iter().chain(states)).map_err(|_| OpenError::Record)?;
+    verifier.paths = paths;
     Ok(Member::new(core, (signer, verifier), is_log_empty, syncs))
 }
 

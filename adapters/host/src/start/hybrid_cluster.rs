@@ -21,7 +21,7 @@ use crate::group::raft::driver::Driver;
 use crate::service::Service;
 use crate::service::rules::Policy;
 use crate::signing::words::Names;
-use crate::signing::{Keys, NotMine, state_digest};
+use crate::signing::{Keys, NotMine, Paths, Roots, state_digest};
 use crate::sorted::SortedMap;
 use crate::storage::asides::Records;
 use crate::storage::clock_file::ClockWatch;
@@ -60,6 +60,7 @@ pub(crate) struct Own {
     /// The version of the application in this program.
     pub(crate) version: u32,
     pub(crate) keys: Keys,
+    pub(crate) roots: Arc<Roots>,
     pub(crate) id: MemberId,
     address: Address,
     limits: Limits,
@@ -132,6 +133,7 @@ pub(crate) fn open<P: Platform>(
     let own = Own {
         version: 1,
         keys,
+        roots: Arc::default(),
         id: MemberId {
             node: NodeId::new(node.id),
             incarnation: Incarnation::new(folder.incarnation()),
@@ -306,7 +308,10 @@ fn council<S: Service>(
     let read = (council_store::Stored { boot: own.boot, entries, states }, Arc::default());
     // `HybridMember::watch_turn` ends the turns.
     let config = crate::config::council::Config { turn: None, ..seat.config.council.clone() };
-    let member = recover_from(&config, seat.generation.beginning(), own.keys.clone(), read, rules)?;
+    let is_directory = seat.config.node.group.id == DIRECTORY.number();
+    let paths = if is_directory { Paths::Never } else { Paths::WithNode };
+    let keys = (own.keys.clone(), Arc::clone(&own.roots), paths);
+    let member = recover_from(&config, seat.generation.beginning(), keys, read, rules)?;
     let seen = stored.seen.iter().filter_map(|(_, it)| postcard::from_bytes(it).ok());
     Ok(member
         .with_seen(seen.collect())

@@ -9,10 +9,10 @@ use crate::config::council::Config;
 use crate::group::hybrid_cluster::annex::life_of;
 use crate::group::hybrid_cluster::wire::ToNode;
 use crate::service::Service;
-use crate::signing::{Keys, PublicKey, Reply};
+use crate::signing::{Keys, PublicKey, Reply, Request, Roots};
 use crate::sorted::SortedMap;
 use quorate::client::broadcast::{self, Kind};
-use quorate::id::{ClientId, GroupId, Slot};
+use quorate::id::{ClientId, GroupId, Members, Slot};
 use quorate::time::{Instant, Now, Span};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -67,7 +67,35 @@ pub(super) fn endpoints(council: &Config) -> SortedMap<Slot, Endpoint> {
     .collect()
 }
 
+fn addressed(
+    members: &SortedMap<Slot, Endpoint>,
+    to: Members,
+    generation: u32,
+    request: &Request,
+) -> impl Iterator<Item = (Endpoint, ToNode)> {
+    let what = move || ToNode::Request(generation, Box::new(request.clone()));
+    to.iter().filter_map(move |it| Some((members.get(&it)?.clone(), what())))
+}
+
 impl Lane {
+    pub(super) fn has_unsigned(&self) -> bool {
+        self.caller.as_ref().is_some_and(Caller::has_unsigned)
+    }
+
+    /// Signs the new requests of these lanes together.
+    pub(super) fn sign_all<K>(lanes: &mut [(K, Self)]) {
+        let (all, mut calls) = (lanes.iter_mut().enumerate(), Vec::new());
+        let callers = all.filter_map(|(place, it)| Some((place, it.1.caller.as_mut()?)));
+        Caller::sign_across(callers, |place, call| calls.push((place, call)));
+        for (place, call) in calls {
+            if let (Some((_, lane)), Call::Send(to, request)) = (lanes.get_mut(place), call)
+                && let Some(generation) = lane.generation
+            {
+                lane.sends.extend(addressed(&lane.members, to, generation, &request));
+            }
+        }
+    }
+
     pub(super) fn is_busy(&self) -> bool {
         self.current.is_some() || !self.queue.is_empty()
     }
@@ -93,7 +121,7 @@ impl Lane {
         &mut self,
         now: Now,
         (generation, mut council): (u32, Config),
-        (keys, client): (&Arc<Keys>, ClientId),
+        (keys, roots, client): (&Arc<Keys>, &Arc<Roots>, ClientId),
         seed: u64,
     ) {
         // The keys of the clients take long to read, and no reply needs them.
@@ -110,10 +138,13 @@ impl Lane {
                 let caller =
                     Caller::new(&council, Arc::clone(keys), client, first, Span::ZERO, seed);
                 caller.map(|it| {
-                    self.caller = Some(it.of_changing_members().checking(S::IS_APPLICATION))
+                    self.caller = Some(
+                        it.of_changing_members().signing_together().checking(S::IS_APPLICATION),
+                    )
                 })
             }
         };
+        self.caller.iter_mut().for_each(|it| it.share_roots(roots));
         match followed {
             Ok(()) => {
                 (self.generation, self.council, self.members) =
@@ -137,6 +168,7 @@ impl Lane {
             .as_mut()
             .filter(|_| self.members.get(&reply.from).map(|it| it.key) == Some(from.key))
         {
+            caller.note_sharing::<S>(&reply);
             caller.hear::<S>(now, reply, &mut self.calls);
         }
     }
@@ -175,11 +207,7 @@ impl Lane {
             for call in self.calls.drain(..) {
                 match call {
                     Call::Send(to, request) => {
-                        let what = || ToNode::Request(generation, Box::new((*request).clone()));
-                        self.sends.extend(
-                            to.iter()
-                                .filter_map(|it| Some((self.members.get(&it)?.clone(), what()))),
-                        );
+                        self.sends.extend(addressed(&self.members, to, generation, &request));
                     }
                     Call::Done(outcome) => {
                         let outcome = match outcome {

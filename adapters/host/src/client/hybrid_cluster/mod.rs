@@ -19,7 +19,7 @@ use crate::group::hybrid::Rules;
 use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory};
 use crate::group::hybrid_cluster::wire::{FromNode, Standing, ToNode};
 use crate::service::Service;
-use crate::signing::{Hello, Keys, MOST_COMMAND, PublicKey, Speaker};
+use crate::signing::{Hello, Keys, MOST_COMMAND, PublicKey, Roots, Speaker};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::tls::Identity;
 use crate::wire::frame;
@@ -70,6 +70,7 @@ pub struct Client<S> {
     config: Config,
     identity: Option<Identity>,
     keys: Arc<Keys>,
+    roots: Arc<Roots>,
     id: ClientId,
     rng: Rng,
     nodes: KnownMembers,
@@ -81,6 +82,8 @@ pub struct Client<S> {
     lanes: SortedMap<(GroupId, ClientId), Lane>,
     /// Those that have a request.
     busy: SortedSet<(GroupId, ClientId)>,
+    /// Those whose request is signed when the frames are taken.
+    unsigned: SortedSet<(GroupId, ClientId)>,
     tickets: u64,
     frames: SortedMap<Endpoint, Vec<u8>>,
     ended: SortedMap<Ticket, Outcome>,
@@ -124,6 +127,7 @@ impl<S: Service<Command: Codec>> Client<S> {
             config: config.clone(),
             identity,
             keys: Arc::new(keys),
+            roots: Arc::default(),
             id: ClientId::new(id),
             rng: Rng::new(seed),
             nodes: KnownMembers::new(config.directory.clone()),
@@ -133,6 +137,7 @@ impl<S: Service<Command: Codec>> Client<S> {
             reading: Reading::default(),
             lanes,
             busy,
+            unsigned: SortedSet::new(),
             tickets: 0,
             frames,
             ended,
@@ -283,8 +288,15 @@ impl<S: Service<Command: Codec>> Client<S> {
             .min()
     }
 
-    /// The frames to send to each node. They may be lost.
+    /// The frames to send to each node. They may be lost. The new requests in them share a signature.
     pub fn take_frames(&mut self) -> SortedMap<Endpoint, Vec<u8>> {
+        let unsigned = std::mem::take(&mut self.unsigned).into_iter();
+        let mut lanes = Vec::from_iter(unsigned.filter_map(|it| self.lanes.remove_entry(&it)));
+        Lane::sign_all(&mut lanes);
+        for (key, mut lane) in lanes {
+            lane.sends.drain(..).for_each(|(to, what)| self.send(to, key.0, &what));
+            self.lanes.insert(key, lane);
+        }
         std::mem::take(&mut self.frames)
     }
 
@@ -340,12 +352,13 @@ impl<S: Service<Command: Codec>> Client<S> {
         };
         match council {
             Ok(Some(council)) => {
-                lane.follow::<S>(now, council, (&self.keys, key.1), self.rng.draw())
+                lane.follow::<S>(now, council, (&self.keys, &self.roots, key.1), self.rng.draw())
             }
             Ok(None) => {}
             Err((why, until)) => lane.refuse(&why, until),
         }
         lane.advance(now);
+        self.unsigned.extend(lane.has_unsigned().then_some(key));
         lane.sends.drain(..).for_each(|(to, what)| self.send(to, key.0, &what));
         self.ended.extend(lane.ended.drain(..));
         if !lane.is_busy() {

@@ -64,6 +64,8 @@ struct Pending {
     signed: Option<(Arc<Request>, Digest)>,
     /// Its receivers and its number, while it waits to be signed together with others.
     unsigned: Option<(Members, u64)>,
+    /// What follows the command when it is signed alone. After a change of the members it is the path from before, because the bytes must stay the same.
+    path: Vec<u8>,
     /// The names that it had under the same number in earlier councils, one for each change of the members.
     former_names: Vec<Digest>,
     refusals: SortedMap<Slot, Refusal>,
@@ -214,10 +216,15 @@ impl Caller {
         out: &mut Vec<Call>,
     ) -> Result<(), RollError> {
         let (keys, give_up) = (Arc::clone(&self.group.keys), self.group.give_up);
+        // No new member has accepted shared signatures yet, so the request is signed alone.
         self.group = Self::new(config, keys, self.client, 0, give_up, 0)?.group;
         let Some(pending) = &mut self.pending else { return Ok(()) };
         pending.refusals.clear();
-        if let Some((signed, name)) = pending.signed.take() {
+        if let Some((_, sequence)) = pending.unsigned {
+            self.number = sequence.saturating_sub(1);
+            self.send_anew(now, out);
+        } else if let Some((signed, name)) = pending.signed.take() {
+            pending.path = signed.command.get(pending.command.len()..).unwrap_or_default().to_vec();
             let mut names = std::mem::take(&mut pending.former_names);
             names.push(name);
             self.number = signed.sequence.saturating_sub(1);
@@ -290,6 +297,7 @@ impl Caller {
             numbered_at: (!is_known).then(|| now.mono.after(self.group.resend.divided(4))),
             signed: None,
             unsigned: None,
+            path: shared::EMPTY.to_vec(),
             former_names: Vec::new(),
             refusals: SortedMap::new(),
             attempts: 0,
@@ -375,14 +383,13 @@ impl Caller {
         let (Group { keys, scope, verifier, .. }, pending) = (&self.group, self.pending.as_mut()?);
         if pending.signed.is_none() {
             let has_room = (1..=shared::MOST_CONTENT).contains(&pending.command.len());
-            // A client that insists signs again for the next council, and must sign the same. A member that has just restarted answers
-            // stale reads before it knows its rules number again.
-            let may_share = self.signs_later && !self.insists && pending.kind != Kind::StaleRead;
+            // A member that has just restarted answers stale reads before it knows its rules number again.
+            let may_share = self.signs_later && pending.kind != Kind::StaleRead;
             if has_room && may_share && self.group.accepts_shared() {
                 pending.unsigned = Some((to, sequence));
                 return None;
             }
-            let path = if has_room { &shared::EMPTY[..] } else { &[] };
+            let path = if has_room { &pending.path[..] } else { &[] };
             let signed = Request::sign(
                 keys,
                 scope,

@@ -2,7 +2,7 @@
 
 use super::{Call, Caller, after_answer};
 use crate::service::Service;
-use crate::signing::{Keys, Reply, Request, Verifier, shared};
+use crate::signing::{Keys, Reply, Request, Roots, Verifier, shared};
 use quorate::id::Members;
 use quorate::pbft::Scope;
 use quorate::quorum;
@@ -52,23 +52,48 @@ impl Caller {
         Self { signs_later: true, ..self }
     }
 
+    /// Lets the client of one group of a cluster know the roots that those of other groups have checked.
+    pub(crate) fn share_roots(&mut self, roots: &Arc<Roots>) {
+        if let Some(verifier) = Arc::get_mut(&mut self.group.verifier) {
+            verifier.roots = Arc::clone(roots);
+        }
+    }
+
+    /// Notes whether the member of this reply accepts shared signatures.
+    pub(crate) fn note_sharing<S: Service>(&self, reply: &Reply) {
+        if self.signs_later && !self.group.accepts_shared() {
+            self.group.note_sharing::<S>(std::slice::from_ref(reply));
+        }
+    }
+
+    /// Whether a request waits for its signature.
+    pub(crate) fn has_unsigned(&self) -> bool {
+        self.pending.as_ref().is_some_and(|it| it.unsigned.is_some())
+    }
+
     /// Signs the new requests of clients that were made from [one another](Self::another), with one signature for many. `out` takes the
     /// place of a client, and what to do for it.
     #[doc(hidden)]
-    pub fn sign_all(callers: &mut [Self], mut out: impl FnMut(usize, Call)) {
-        let waiting = callers.iter_mut().enumerate().filter_map(|(place, it)| {
+    pub fn sign_all(callers: &mut [Self], out: impl FnMut(usize, Call)) {
+        Self::sign_across(callers.iter_mut().enumerate(), out);
+    }
+
+    /// The same for clients of any groups that have one key.
+    pub(crate) fn sign_across<'a>(
+        callers: impl Iterator<Item = (usize, &'a mut Self)>,
+        mut out: impl FnMut(usize, Call),
+    ) {
+        let waiting = callers.filter_map(|(place, it)| {
             let (to, sequence) = it.pending.as_mut()?.unsigned.take()?;
             Some((place, to, (it.client, sequence), &it.group, it.pending.as_mut()?))
         });
         for some in Vec::from_iter(waiting).chunks_mut(shared::MOST) {
-            let group = some[0].3;
-            let all =
-                Vec::from_iter(some.iter().map(|(_, _, (client, sequence), _, it)| {
-                    (*client, *sequence, &it.command[..])
-                }));
-            let signed =
-                Request::sign_together(&group.keys, &group.scope, &all).unwrap_or_default();
-            for ((place, to, _, _, pending), signed) in
+            let keys = &some[0].3.keys;
+            let all = Vec::from_iter(some.iter().map(|(_, _, (client, sequence), group, it)| {
+                (&group.scope, *client, *sequence, &it.command[..])
+            }));
+            let signed = Request::sign_together(keys, &all).unwrap_or_default();
+            for ((place, to, _, group, pending), signed) in
                 some.iter_mut().zip(signed.into_iter().map(Arc::new))
             {
                 pending.signed = Some((Arc::clone(&signed), group.verifier.name_of(&signed)));

@@ -27,6 +27,7 @@ pub(crate) fn is_meant(bytes: &[u8]) -> bool {
 /// A message between members. It may be lost. The numbers are plain, because a peer may know higher ones than this program.
 /// A version above 1 follows the other bytes, where programs without versions ignore it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[allow(clippy::large_enum_variant, reason = "a signature has room for a path")]
 pub(crate) enum Message {
     /// Asks which rules the receiver knows.
     Question { round: u64 },

@@ -26,6 +26,10 @@ const _: () = assert!(2 * crate::wire::frame::MOST_REQUEST < MOST_PAYLOAD);
 
 /// A packet between members.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[allow(
+    clippy::large_enum_variant,
+    reason = "most are messages, whose signatures have room for a path"
+)]
 pub enum Packet {
     /// A vote, checkpoint or status message. A proposal comes with its payload.
     Message(Signed<Message>, #[serde(with = "bytes::optional")] Option<Vec<u8>>),
@@ -96,6 +100,10 @@ pub struct Payload<S: Service> {
 }
 
 /// A packet that was checked and decoded.
+#[allow(
+    clippy::large_enum_variant,
+    reason = "most are messages, whose signatures have room for a path"
+)]
 pub enum Heard<S: Service> {
     /// A vote, checkpoint or status message. A proposal comes with its payload, if that is valid.
     Message(Checked<Signed<Message>>, Option<Payload<S>>),

@@ -15,9 +15,10 @@ use crate::group::raft::record::GroupRecord;
 use crate::group::{Stopped, raft};
 use crate::logging::Line;
 use crate::service::Service;
-use crate::signing::Reply;
+use crate::signing::deferred::blank;
 use crate::signing::evidence::Evidence;
 use crate::signing::words::Names;
+use crate::signing::{Draft, Reply};
 use crate::storage::records::Record;
 use crate::storage::{self, divergence, store};
 use quorate::codec::Codec;
@@ -58,6 +59,8 @@ pub(crate) enum Said<P> {
     /// A frame for the client of normal commands on this connection.
     Frame(u64, Vec<u8>),
     Reply(Arc<Reply>),
+    /// What the node must sign first. Only a node that has [asked](council::Member::defer_signing) for it gets one.
+    Draft(Box<(pbft::Scope, Draft)>),
 }
 
 /// What has become durable.
@@ -167,6 +170,10 @@ impl<S: Service<Command: Codec>> ServedMember<S> {
         self.lifecycle.follow(now, &mut self.member)
     }
 
+    fn say_later<P>(&self, draft: Draft) -> Action<P> {
+        Action::Say(Said::Draft(Box::new((self.member.signer().count_draft(), draft))))
+    }
+
     /// Passes on what the member has wanted since the last call.
     pub(crate) fn act<P>(
         &mut self,
@@ -187,8 +194,16 @@ impl<S: Service<Command: Codec>> ServedMember<S> {
             }
         }
         drop(outputs);
+        for draft in std::mem::take(&mut self.member.drafts) {
+            out(self.say_later(draft));
+        }
         for effect in std::mem::take(&mut self.effects) {
             match effect {
+                Effect::Send(to, Packet::Council(council::Packet::Message(it, payload)))
+                    if it.signature == blank() =>
+                {
+                    out(self.say_later(Draft::Message(to, it, payload)))
+                }
                 Effect::Send(to, packet) => out(Action::Say(Said::Packet(to, pack(packet)))),
                 Effect::Reply(reply) => out(Action::Say(Said::Reply(reply))),
                 Effect::Disk(task) => out(Action::Council(task)),

@@ -17,6 +17,10 @@
 //! - **K9** After a start, a replica does not run while `f + 1` nodes say that its group has a later life, or may be about to:
 //!   `RollCall::clearance` in the server.
 //! - **K10** A member takes no key that the directory has replaced, even if its group still lists it: `Tables::overrules`.
+//! - **K11** A statement enters a signed root only when it may be sent, because a leaf can be guessed: `Replica::say` in the server.
+//! - **K12** A message has a path only once the node's directory has rules 7, and never in the directory, from which a node that is behind
+//!   learns that: `Verifier::takes_paths`.
+//! - **K13** A member fills only its own blank, and only in a certificate from its own vault or log: `Signer::complete`.
 
 pub(crate) mod annex;
 pub mod directory;

@@ -96,6 +96,8 @@ impl<S: Service<Command: Codec>> HybridNode<S> {
                     .for_each(|(to, it)| links.send(io, *to, it, it.is_bulk())),
             },
             Action::Say(Said::Reply(reply)) => port.reply(io, &reply),
+            // The member of a single group signs for itself.
+            Action::Say(Said::Draft(_)) => {}
             Action::Council(task) => io.disks.council.waiting.push(task),
             Action::Accuse(liar, evidence) => log.accuse(io, liar, evidence),
             Action::Told(output) => log.told(io, output),

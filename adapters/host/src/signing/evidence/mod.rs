@@ -5,11 +5,16 @@
 //!
 //! | field | |
 //! |---|---|
-//! | `format`, `version` | `"quorate evidence"` and 1. A later version has another number |
+//! | `format`, `version` | `"quorate evidence"` and 1, or 2 if a statement has a `path`. A later version has another number |
 //! | `group`, `member`, `key` | the group's number, the member's slot, and its public key in hexadecimal digits |
 //! | `statement` | the kind: `prepare`, `commit`, `checkpoint`, `view-change` or `new-view` |
 //! | `view`, `position` | the place. A checkpoint has no view; a view-change and a new-view message have no position |
 //! | `statements` | the two statements: `signed` has the signed bytes, and `signature` the Ed25519 signature, in hexadecimal digits |
+//!
+//! A statement with a `path` is a leaf of a Merkle tree, and `signature` signs `quorate root 1`, a zero byte and the root. `path` has one
+//! byte of sides, and then 32 bytes for each sibling, from the leaf upwards. Bit `n` of the sides is set if sibling `n` is the left child.
+//! A leaf is BLAKE3's `derive_key` of `signed` in the context `quorate 2026-12-28 shared signature leaf`. A parent is that of both children
+//! in the context `quorate 2026-12-28 shared signature parent`. Only statements contradict each other, and never their paths.
 //!
 //! [`quorate::pbft::statement`] defines the signed bytes. They contain everything that the other fields say, and a file whose
 //! fields differ from them proves nothing.
@@ -28,11 +33,11 @@ pub use crate::legacy::exports::evidence::EvidenceFolder;
 use super::Accusation;
 use super::hash::signed_bytes;
 use super::keys::PublicKey;
-use super::validity::Claim;
+use super::validity::proves;
 use super::verifier::Verifier;
 use super::wire::Signature;
 use crate::text::{hex, unhex};
-use quorate::__private::certificates::Name as _;
+use quorate::__private::certificates::{Name as _, Path};
 use quorate::id::Slot;
 use quorate::pbft::Statement as Said;
 use serde::{Deserialize, Serialize};
@@ -40,7 +45,7 @@ use statement::{Place, Statement};
 use std::fmt;
 
 const FORMAT: &str = "quorate evidence";
-const VERSION: u32 = 1;
+const VERSION: u32 = 2;
 
 /// The most bytes in an evidence file. The longest messages of the largest group fit.
 pub const MOST: usize = 4 << 20;
@@ -86,6 +91,8 @@ struct File {
 struct SignedBytes {
     signed: String,
     signature: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    path: Option<String>,
 }
 
 /// Two statements of one member that contradict each other. Whether the member has signed them, only
@@ -160,16 +167,23 @@ impl Evidence {
         if format != FORMAT {
             return Err(NotProved(format!("it is no evidence file: its format is {format:?}")));
         }
-        if version != VERSION {
-            let why =
-                format!("it has version {version} of the format, and this program reads {VERSION}");
+        if !(1..=VERSION).contains(&version) {
+            let why = format!(
+                "it has version {version} of the format, and this program reads 1 and {VERSION}"
+            );
             return Err(NotProved(why));
         }
         let file: File = serde_json::from_str(text).map_err(damaged)?;
         let no_hex = || NotProved("one of its fields has no hexadecimal digits".to_owned());
         let bytes = |it: &SignedBytes| {
-            let signature = unhex(&it.signature)?;
-            Some((unhex(&it.signed)?, Signature::from_bytes(signature.as_slice().try_into().ok()?)))
+            let mut signature =
+                Signature::from_bytes(unhex(&it.signature)?.as_slice().try_into().ok()?);
+            if let Some(path) = &it.path {
+                let path = unhex(path)?;
+                let (&sides, siblings) = path.split_first()?;
+                signature = Path { siblings: siblings.as_chunks().0, sides }.to(&signature)?;
+            }
+            Some((unhex(&it.signed)?, signature))
         };
         let [first, second] = &file.statements;
         let statements = bytes(first).zip(bytes(second)).ok_or_else(no_hex)?;
@@ -189,11 +203,13 @@ impl Evidence {
         let Place { scope, from, kind, view, position } = self.place;
         let statements = self.statements.each_ref().map(|(bytes, signature)| {
             let (r, s) = signature.halves();
-            SignedBytes { signed: hex(bytes), signature: hex(r) + &hex(s) }
+            let path =
+                Path::of(signature).map(|it| hex(&[it.sides]) + &hex(it.siblings.as_flattened()));
+            SignedBytes { signed: hex(bytes), signature: hex(r) + &hex(s), path }
         });
         File {
             format: FORMAT.to_owned(),
-            version: VERSION,
+            version: if statements.iter().any(|it| it.path.is_some()) { VERSION } else { 1 },
             group: scope.group.number(),
             member: from.number(),
             key: self.key.to_string(),
@@ -233,9 +249,7 @@ impl Evidence {
             )));
         }
         for ((bytes, signature), which) in self.statements.iter().zip(["first", "second"]) {
-            let (bytes, signature) = (bytes.clone(), *signature);
-            let claim = Claim { from, key: *key, bytes, signature, name: None, former: Vec::new() };
-            if !claim.is_valid() {
+            if !proves(key, bytes, signature) {
                 return Err(NotProved(format!(
                     "member {from} has not signed the {which} statement: the signature is wrong"
                 )));

@@ -92,7 +92,8 @@ fn a_forged_cut_or_foreign_file_proves_nothing_and_says_why() {
             &all,
             "it is no evidence file: its format is \"x\"",
         ),
-        (text.replace("n\": 1,", "n\": 2,"), &all, "it has version 2 of the format"),
+        (text.replace("n\": 1,", "n\": 3,"), &all, "it has version 3 of the format"),
+        (text.replace("n\": 1,", "n\": 2,"), &all, "its fields differ"),
         (
             text.replace("\"member\": 2", "\"member\": 1"),
             &all,

@@ -19,8 +19,8 @@ fn verifier(group: &Group, rules: RulesNumber) -> Verifier {
 }
 
 fn requests(scope: &Scope, clients: impl Iterator<Item = u64>) -> Vec<Request> {
-    let all = Vec::from_iter(clients.map(|id| (ClientId::new(id), id + 1, &b"command"[..])));
-    Request::sign_together(&keys(9), scope, &all).unwrap()
+    let all = Vec::from_iter(clients.map(|id| (scope, ClientId::new(id), id + 1, &b"command"[..])));
+    Request::sign_together(&keys(9), &all).unwrap()
 }
 
 #[test]

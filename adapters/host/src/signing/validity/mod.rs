@@ -1,9 +1,11 @@
 //! Checks signatures alone and in batches, by the rules of ZIP 215, which give the same result for both.
 
 use super::hello::Speaker;
+use super::shared;
 use super::wire::Signature;
 use ed25519_zebra::batch;
 use ed25519_zebra::{VerificationKey, VerificationKeyBytes};
+use quorate::__private::certificates::Path;
 use quorate::id::{Digest, Slot};
 use rand_core::{Infallible, TryCryptoRng, TryRng, utils};
 
@@ -37,13 +39,19 @@ impl Claim {
 }
 
 pub(super) fn is_valid(key: &VerificationKey, bytes: &[u8], signature: &Signature) -> bool {
-    key.verify(&library_form(signature), bytes).is_ok()
+    Path::of(signature).is_none() && key.verify(&library_form(signature), bytes).is_ok()
+}
+
+/// The same for a signature that may have a path.
+pub(super) fn proves(key: &VerificationKey, bytes: &[u8], signature: &Signature) -> bool {
+    let root = Path::of(signature).map(|it| shared::root_of(bytes, it));
+    key.verify(&library_form(signature), root.as_deref().unwrap_or(bytes)).is_ok()
 }
 
 /// Checks a batch. Returns `false` if a signature is invalid, and for a single signature; then each must be
 /// checked alone. In a full batch a signature takes about a third of the time that it takes alone.
 pub(super) fn are_valid(claims: &[&Claim]) -> bool {
-    if claims.len() < 2 {
+    if claims.len() < 2 || claims.iter().any(|it| Path::of(&it.signature).is_some()) {
         return false;
     }
     // A batch needs random factors. Without them each signature is checked alone.

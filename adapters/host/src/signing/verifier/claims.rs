@@ -2,13 +2,15 @@
 
 use super::{Single, Verdict, Verifier, wanted};
 use crate::signing::cache::{SignatureCache, name_of};
+use crate::signing::deferred::is_message;
 use crate::signing::hash::signed_bytes;
 use crate::signing::hello::Speaker;
-use crate::signing::shared::{self, Path};
+use crate::signing::shared;
 use crate::signing::validity::{self, BATCH, Claim};
 use crate::signing::wire::{Reply, Request, Signature};
-use crate::signing::{Checked, Rejected};
+use crate::signing::{Checked, PublicKey, Rejected};
 use ed25519_zebra::VerificationKey;
+use quorate::__private::certificates::{Path, Plain};
 use quorate::id::{Digest, Slot};
 use quorate::pbft::statement::CLIENT;
 use quorate::pbft::{Phase, Scope, Statement, Vote};
@@ -33,6 +35,12 @@ impl Verifier {
     pub(super) fn claim_of(&self, said: &Statement<'_>, from: Slot, signature: &Signature) -> Open {
         let key = *self.roll.member(from).ok_or(Rejected::NoSuchSigner)?;
         let bytes = signed_bytes(said, &self.scope, from);
+        if let Some(path) = Path::of(signature) {
+            wanted(self.takes_paths())?;
+            let root = Plain::of(signature).signature();
+            let is_valid = is_message(said) && self.is_shared(&key, &bytes, path, &root);
+            return if is_valid { Ok(None) } else { Err(Rejected::Forged(from)) };
+        }
         let name = is_repeated(said).then(|| (Speaker::Member(from), name_of(&bytes, signature)));
         if name.is_some_and(|name| self.is_known(name)) {
             return Ok(None);
@@ -112,19 +120,25 @@ impl Verifier {
         path: Path<'_>,
         signature: &Signature,
     ) -> bool {
-        if path.is_empty() {
+        if path.siblings.is_empty() {
             return false;
         }
-        let bytes = path.signed_bytes(leaf);
-        let name = name_of(&[key.as_ref(), &bytes].concat(), signature);
-        let is_known = self.known().contains_root(&name);
-        let counter = if is_known { &self.spared } else { &self.made };
-        counter.fetch_add(1, Ordering::Relaxed);
-        let is_new = !is_known && validity::is_valid(key, &bytes, signature);
-        if is_new {
-            self.known().insert_root(name);
+        let (signer, root) = (PublicKey::new((*key).into()), shared::root_of(leaf, path));
+        if self.roots.contains(signer, &root, signature) {
+            self.spared.fetch_add(1, Ordering::Relaxed);
+            return true;
         }
-        is_known || is_new
+        self.count_check();
+        let is_valid = validity::is_valid(key, &root, signature);
+        if is_valid {
+            self.roots.insert(signer, &root, signature);
+        }
+        is_valid
+    }
+
+    fn count_check(&self) {
+        self.made.fetch_add(1, Ordering::Relaxed);
+        self.roots.count_checked();
     }
 
     /// Whether this signature was checked before and is valid.
@@ -189,7 +203,7 @@ impl Verifier {
 
     fn verdict(&self, claim: &Open, is_batch_valid: bool) -> Result<(), Rejected> {
         let Some(it) = claim.as_ref().map_err(|rejected| *rejected)? else { return Ok(()) };
-        self.made.fetch_add(1, Ordering::Relaxed);
+        self.count_check();
         if is_batch_valid || it.is_valid() {
             it.name.into_iter().for_each(|(by, name)| self.known().insert(by, name));
             return Ok(());

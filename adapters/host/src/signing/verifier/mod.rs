@@ -11,7 +11,8 @@ use super::hash::{signed_bytes, statement_digest};
 use super::hello::{Hello, Speaker};
 use super::keys::PublicKey;
 use super::roll::Roll;
-use super::validity::Claim;
+use super::roots::{Paths, Roots};
+use super::validity::{Claim, proves};
 use super::wire::{Reply, Request, Signed};
 use super::{Checked, Rejected};
 use crate::sorted::SortedMap;
@@ -21,7 +22,7 @@ use quorate::pbft::statement::CLIENT;
 use quorate::pbft::{Checkpoint, Config, Message, Scope};
 use quorate::rules::RulesNumber;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, RwLock};
+use std::sync::{Arc, Mutex, RwLock};
 
 /// How much work a [`Verifier`](super::Verifier) had.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -57,6 +58,8 @@ pub struct Verifier {
     floor: Checkpoint,
     slots: usize,
     known: Mutex<SignatureCache>,
+    pub(crate) roots: Arc<Roots>,
+    pub(crate) paths: Paths,
     /// The keys from before replacements of members, which still count in certificates.
     former: RwLock<Vec<Former>>,
     /// The keys of clients that count instead of those in the roll. None locks a client out.
@@ -92,6 +95,8 @@ impl Verifier {
             floor: config.floor,
             slots: config.slots as usize,
             known: Mutex::default(),
+            roots: Arc::default(),
+            paths: Paths::Never,
             former: RwLock::default(),
             replaced: RwLock::default(),
             foreign: RwLock::default(),
@@ -119,6 +124,15 @@ impl Verifier {
 
     pub(crate) fn takes_shared(&self) -> bool {
         self.takes_shared.load(Ordering::Relaxed)
+    }
+
+    /// Whether the signature of a message may have a path (K12).
+    pub(crate) fn takes_paths(&self) -> bool {
+        match self.paths {
+            Paths::Never => false,
+            Paths::WithNode => self.roots.allows_paths(),
+            Paths::Always => true,
+        }
     }
 
     /// Counts a message that was refused.
@@ -172,9 +186,7 @@ impl Verifier {
     pub(crate) fn was_signed_in(&self, scope: &Scope, message: &Signed<Message>) -> bool {
         let Signed { from, what, signature } = *message;
         let bytes = signed_bytes(&what.into(), scope, from);
-        self.roll.member(from).is_some_and(|key| {
-            Claim { from, key: *key, bytes, signature, name: None, former: Vec::new() }.is_valid()
-        })
+        self.roll.member(from).is_some_and(|key| proves(key, &bytes, &signature))
     }
 
     /// Checks messages that the machine wants, in batches. Each result is the same as that of a single check.

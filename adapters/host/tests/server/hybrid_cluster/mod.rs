@@ -10,6 +10,7 @@ mod review;
 pub(crate) mod rig;
 mod rules;
 mod seats;
+mod signatures;
 
 use crate::harness::Computer;
 use quorate_host::client::session::Failure;

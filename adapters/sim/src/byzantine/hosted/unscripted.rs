@@ -26,6 +26,7 @@ const PART: usize = 512 << 10;
 
 /// What a packet says, without the signatures of members.
 #[derive(Serialize, Deserialize)]
+#[allow(clippy::large_enum_variant, reason = "a signature has room for a path")]
 enum Claim {
     Message(Message, Option<Vec<Request>>),
     ViewChange(ViewChange),

@@ -5,6 +5,7 @@ use super::{Effect, Sifted};
 use crate::group::council::wire::{Packet, Refusal, Understood, recall};
 use crate::observer::EventLog;
 use crate::service::Service;
+use crate::signing::deferred::Deferring;
 use crate::signing::{self, Accusation, Request, Signature, Signer, Verifier};
 use crate::storage::council::{Entry, Proof, Task};
 use quorate::__private::certificates::Sign;
@@ -25,6 +26,7 @@ pub(super) const ABOUT_EACH: usize = 128;
 /// What our host keeps beside the core's member.
 pub(crate) struct Surroundings<S> {
     pub(super) signer: Arc<Signer>,
+    pub(crate) key: Deferring,
     pub(super) verifier: Arc<Verifier>,
     others: Members,
     pub(crate) replies: Replies,
@@ -42,6 +44,7 @@ impl<S> Surroundings<S> {
         let signer = Arc::new(signer);
         Self {
             replies: Replies::new(Arc::clone(&signer)),
+            key: Deferring { signer: Arc::clone(&signer), defers: false },
             signer,
             verifier: Arc::new(verifier),
             others,
@@ -95,7 +98,7 @@ impl SignedRequest for Request {
 
 impl<S: Service> Host<S, Signature, Request> for Effects<'_, S> {
     fn signer(&self) -> &impl Sign<Signature> {
-        &*self.own.signer
+        &self.own.key
     }
 
     fn name_of(&self, request: &Request) -> Digest {
@@ -123,7 +126,7 @@ impl<S: Service> Host<S, Signature, Request> for Effects<'_, S> {
             }
             core::Packet::ViewChange(it) => Packet::ViewChange(Box::new(it.clone())),
             core::Packet::NewView(it) => Packet::NewView(Box::new(it.clone())),
-            core::Packet::Stable(it) => Packet::Stable(it.clone()),
+            core::Packet::Stable(it) => Packet::Stable(self.own.signer.completed(it)),
             core::Packet::Request(it) => Packet::Request(Box::new(it.clone())),
             core::Packet::NeedPayload(it) => Packet::NeedPayload(it),
             core::Packet::Payload(it, bytes) => Packet::Payload(it, bytes.concat()),

@@ -229,6 +229,12 @@ impl<S: Service> Member<S> {
         Arc::clone(&self.host.verifier)
     }
 
+    /// Lets the member leave its signatures to its node, if the others accept that.
+    pub(crate) fn defer_signing(&mut self) {
+        let verifier = &self.host.verifier;
+        self.host.key.defers = verifier.takes_paths() && verifier.takes_shared();
+    }
+
     /// The signer of this member.
     #[must_use]
     pub fn signer(&self) -> Arc<Signer> {

@@ -20,11 +20,12 @@ use crate::config::council::Config as CouncilConfig;
 use crate::config::hybrid::{Config, as_client};
 use crate::group::council::{self, Beginning};
 use crate::service::Service;
-use crate::signing::{PublicKey, Roll, SignedStable, Verifier, state_digest};
+use crate::signing::{Paths, PublicKey, Roll, SignedStable, Verifier, state_digest};
 use crate::sorted::SortedMap;
 use crate::storage::records::Record;
 use crate::wire::generation::group_of;
 use answers::PART;
+use quorate::__private::certificates::Path;
 use quorate::StateMachine as _;
 use quorate::codec::Codec;
 use quorate::id::{GroupId, Index, Members, NodeId, Slot};
@@ -78,8 +79,10 @@ impl End {
             quorate::pbft::Config::lan(Slot::new(0), roll.members(), 0),
             roll.scope(council, 1, 0),
         );
+        let mut verifier = Verifier::new(roll, scope, &machine);
+        verifier.paths = Paths::Always;
         stable.vouches_for(state_digest(state), stable.stable.signers.shared(known).len(), liars)
-            && Verifier::new(roll, scope, &machine).stable(stable.clone(), true).is_ok()
+            && verifier.stable(stable.clone(), true).is_ok()
     }
 
     /// The charter in the state.
@@ -121,6 +124,12 @@ impl Generation {
         self.members
     }
 
+    /// Whether a signature in it has a path, which programs without rules 7 cannot read.
+    fn has_paths(&self) -> bool {
+        let ends = self.earlier.iter().chain([self]).flat_map(|it| &it.end);
+        ends.flat_map(|it| it.stable.certificate.signatures.iter()).any(|it| Path::of(it).is_some())
+    }
+
     /// What writes this generation down.
     pub(crate) fn record(&self) -> Record {
         Record::Generation(self.number, self.to_bytes())
@@ -133,7 +142,8 @@ impl Generation {
         let (stable, state) = council.core.last_state()?;
         let charter = council.council().state().charter();
         let members = council.verifier().member_keys();
-        let end = End { members, stable: stable.clone(), state: state.to_vec() };
+        let end =
+            End { members, stable: council.signer().completed(stable), state: state.to_vec() };
         let (number, members) = (charter.generation(), charter.members());
         Some(Self { number, members, end: Some(end), earlier: Vec::new() })
     }

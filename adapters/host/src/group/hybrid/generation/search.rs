@@ -34,6 +34,8 @@ pub struct Search {
     /// For a node without one: the newest generation of which it is proved to be no member. It does not fetch that one again.
     outside: Option<u32>,
     seeker: Seeker,
+    /// Whether the signatures in a proof may have paths. The node passes its proofs on.
+    pub(crate) takes_paths: bool,
     /// The node that is asked, how many parts it has sent, and these parts.
     at: usize,
     parts: u64,
@@ -81,6 +83,7 @@ impl Search {
             known,
             outside: None,
             seeker: Seeker::Node,
+            takes_paths: false,
             at,
             parts: 0,
             length: 0,
@@ -164,7 +167,8 @@ impl Search {
             return None;
         }
         let bytes = std::mem::take(&mut self.bytes);
-        let mut found = Generation::from_bytes(&bytes).filter(|_| has_more);
+        let mut found = Generation::from_bytes(&bytes)
+            .filter(|it| has_more && (self.takes_paths || !it.has_paths()));
         if let Some(copy) = found.take_if(|it| Some(it.number) == self.known) {
             self.compared.insert(self.at, bytes.len());
             self.copy = Some(Box::new(copy));

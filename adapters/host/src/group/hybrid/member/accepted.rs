@@ -7,7 +7,7 @@ use crate::group::hybrid::core::GroupHolder;
 use crate::group::hybrid::rules::{Decided, Epoch};
 use crate::group::raft::member::Host;
 use crate::service::Service;
-use crate::signing::{Reply, Unsigned};
+use crate::signing::{Draft, Reply, Unsigned};
 use crate::sorted::SortedMap;
 use quorate::codec::Codec;
 use quorate::group::{Answer, client_of, lister_of};
@@ -97,7 +97,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
 
     /// Answers the critical commands that have taken effect here. Only an opening gives them effect, so most steps look at none.
     pub(super) fn answer_accepted(&mut self, effects: &mut Vec<Effect<S::Command>>) {
-        let (group, mut answers) = (self.node.driver.core().inner().group(), Vec::new());
+        let (group, mut answers) =
+            (self.node.driver.core().inner().group(), Vec::<Unsigned>::new());
         let applied = group.replica().applied().entry;
         let certified = (applied.term.epoch(), applied.index.min(group.opening().end.entry.index));
         if replace(&mut self.checked_at, certified) != certified {
@@ -128,6 +129,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             answered.push_back((place, accepted));
         }
         if !answers.is_empty() {
+            let later = answers.extract_if(.., |it| self.council.host.key.defers && it.shares());
+            self.drafts
+                .extend(later.filter_map(|it| it.without_signature(self.me)).map(Draft::Reply));
             effects.extend(
                 self.signer().replies(answers).into_iter().map(Arc::new).map(Effect::Reply),
             );

@@ -28,7 +28,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             (self.council.core.stable_state()?, (self.group(), &self.node.driver));
         let signed = End {
             members: self.verifier().member_keys(),
-            stable: stable.clone(),
+            stable: self.signer().completed(stable),
             state: state.to_vec(),
         };
         let snapshot = signed

@@ -3,6 +3,7 @@
 mod accepted;
 mod backup;
 mod clients;
+mod drafts;
 mod ending;
 mod gathering;
 mod held_back;
@@ -25,7 +26,7 @@ use crate::group::raft::member::{Host, Inbox};
 use crate::group::{Stopped, earlier};
 use crate::service::Service;
 use crate::service::rules::Edition;
-use crate::signing::{Accusation, LogHash, Reply, Signer, Verifier};
+use crate::signing::{Accusation, Draft, LogHash, Reply, Signer, Verifier};
 use crate::sorted::SortedMap;
 use crate::storage::council::Done;
 use crate::wire::generation::generation_of;
@@ -85,6 +86,8 @@ pub(crate) struct HybridMember<S: Service<Command: Codec>, M, H> {
     pub(crate) is_cut_off: bool,
     pub(crate) steady: Option<steady::Steady>,
     turn: Option<turns::Turn>,
+    /// The requests and replies that it leaves to its node to sign.
+    pub(super) drafts: Vec<Draft>,
 }
 
 impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, H> {
@@ -121,6 +124,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             is_cut_off: false,
             turn: None,
             steady: None,
+            drafts: Vec::new(),
         }
     }
 
@@ -410,8 +414,12 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         let (slow, pause) =
             (self.clock.at(now).mono, self.council.council().pbft().config().timeout.divided(2));
         if !self.is_among_many || self.decreed.0 != sequence || slow >= self.decreed.1 {
+            let draft = self.draft_of(sequence, &decree);
             self.decreed = (sequence, slow.after(pause));
-            self.submit(now, (client_of(self.me), sequence), decree, new, effects);
+            match draft {
+                Some(draft) => self.drafts.push(draft),
+                None => self.submit(now, (client_of(self.me), sequence), decree, new, effects),
+            }
         }
     }
 

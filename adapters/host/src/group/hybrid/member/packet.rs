@@ -9,6 +9,10 @@ use serde::{Deserialize, Serialize};
 /// A packet between members. The sender is known by its connection.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound(deserialize = "C: serde::de::DeserializeOwned"))]
+#[allow(
+    clippy::large_enum_variant,
+    reason = "most are messages, whose signatures have room for a path"
+)]
 pub enum Packet<C> {
     /// A packet of the council.
     Council(council::Packet),

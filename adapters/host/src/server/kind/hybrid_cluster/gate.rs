@@ -18,6 +18,9 @@ use std::collections::VecDeque;
 const AT_ONCE: usize = 16;
 /// How many groups another node can begin here at a time. It is more than a correct node admits, because that node may be ahead.
 const OF_A_NODE: usize = 2 * AT_ONCE;
+/// Both limits are so many times higher once the groups share signatures: the more of them work, the less each costs.
+const WIDE: usize = 3;
+pub(super) const MOST_AT_ONCE: usize = WIDE * AT_ONCE;
 /// For how many councils with work their clock runs at full speed.
 const FEW: usize = 8;
 
@@ -54,6 +57,7 @@ pub(super) struct Gate {
     /// groups usually took longer than that, more and more of them would have work.
     admitted: SortedMap<GroupId, Instant>,
     patience: Span,
+    width: usize,
     /// The groups that have work because of a request from another node, each with that node.
     begun: SortedMap<GroupId, Slot>,
     busy: SortedSet<GroupId>,
@@ -64,7 +68,12 @@ pub(super) struct Gate {
 impl Gate {
     pub(super) fn new(now: Instant, clock: CouncilClock, patience: Span) -> Self {
         let (for_work, for_votes, admitted, begun, busy) = Default::default();
-        Self { for_work, for_votes, admitted, patience, begun, busy, clock, now }
+        Self { for_work, for_votes, admitted, patience, width: 1, begun, busy, clock, now }
+    }
+
+    /// Says that the groups share signatures.
+    pub(super) const fn widen(&mut self) {
+        self.width = WIDE;
     }
 
     /// Whether so many councils have work that they should save signatures rather than time.
@@ -113,7 +122,8 @@ impl Gate {
         if self.busy.contains(&group) || self.begun.contains_key(&group) {
             return true;
         }
-        let has_room = self.begun.values().filter(|it| **it == node).count() < OF_A_NODE;
+        let has_room =
+            self.begun.values().filter(|it| **it == node).count() < self.width * OF_A_NODE;
         self.begun.extend(has_room.then_some((group, node)));
         has_room
     }
@@ -122,7 +132,8 @@ impl Gate {
     pub(super) fn admit(&mut self) -> Option<GroupId> {
         let now = self.council_time();
         self.admitted.retain(|_, until| now < *until);
-        let group = (self.admitted.len() < AT_ONCE).then(|| self.for_work.next()).flatten()?;
+        let group =
+            (self.admitted.len() < self.width * AT_ONCE).then(|| self.for_work.next()).flatten()?;
         self.admitted.insert(group, now.after(self.patience));
         Some(group)
     }
@@ -134,7 +145,9 @@ impl Gate {
 
     /// When the next group leaves a line at the latest.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        if self.has_candidates() || (!self.for_work.is_empty() && self.admitted.len() < AT_ONCE) {
+        if self.has_candidates()
+            || (!self.for_work.is_empty() && self.admitted.len() < self.width * AT_ONCE)
+        {
             return Some(Instant::ORIGIN);
         }
         self.admitted.values().min().filter(|_| !self.for_work.is_empty()).map(|it| self.when(*it))

@@ -1,6 +1,6 @@
 //! The replicas of a node: which of them it has, and which of them need a turn.
 
-use super::gate::{Gate, Line};
+use super::gate::{Gate, Line, MOST_AT_ONCE};
 use super::member::{Allowance, AnyMember, Recipe};
 use super::outlet::Outlet;
 use super::replica::{Origin, Replica};
@@ -43,7 +43,7 @@ const LOADED_PACE: Span = Span::millis(4);
 /// After a turn in which so many groups have had work, the groups [save messages](Allowance::thrift) for this time.
 const THRIFT: (usize, Span) = (32, Span::millis(100));
 
-/// How many groups are admitted in one turn. A start takes about a millisecond, and the messages of the others wait meanwhile.
+/// How many groups start in one turn. A start takes about a millisecond, and the messages of the others wait meanwhile.
 const STARTS: usize = 4;
 
 /// A group takes the rules of the directory once it has used so many seats, or [needs them](AnyMember::needs_rules). Until then rules 7 change nothing in
@@ -86,7 +86,7 @@ pub(super) struct Groups {
     timers: [SortedSet<(Instant, GroupId)>; 2],
     /// By the number of the record that each group waits for.
     awaited: SortedSet<(u64, GroupId)>,
-    gate: Gate,
+    pub(super) gate: Gate,
     /// The group of the last request of a client, and until when the groups share each turn.
     asked: (GroupId, Instant),
     /// How many requests each group takes in this turn.
@@ -400,8 +400,11 @@ impl Groups {
         {
             campaigns -= usize::from(self.campaign(group, (io, out), silent)?);
         }
-        for _ in 0..STARTS {
-            let Some(group) = self.gate.admit() else { break };
+        let mut starts = 0;
+        for _ in 0..MOST_AT_ONCE {
+            let Some(group) = (starts < STARTS).then(|| self.gate.admit()).flatten() else { break };
+            // Commands that begin together share their signatures.
+            starts += usize::from(self.member(group).is_none() || !out.own.roots.allows_paths());
             self.turn_of(
                 group,
                 (io, out),

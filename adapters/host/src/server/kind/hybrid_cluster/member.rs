@@ -21,8 +21,8 @@ use crate::server::io::ConnectionId;
 use crate::service::Service;
 use crate::service::rules::Edition;
 use crate::service::size::command_in;
-use crate::signing::PublicKey;
 use crate::signing::words::Names;
+use crate::signing::{self, PublicKey};
 use crate::sorted::SortedMap;
 use crate::start::hybrid_cluster::{Own, Seat, recover};
 use crate::storage::hybrid_replica::Stored;
@@ -138,6 +138,8 @@ pub(super) trait AnyMember: Send {
     /// Returns a packet of the council that had this length, if the member wants it.
     fn sift(&self, from: Slot, packet: council::Packet, length: usize) -> Option<Unchecked>;
     fn hear(&mut self, now: Now, checked: Checked);
+    /// Takes a request that the node has signed for it.
+    fn hear_own(&mut self, now: Now, request: signing::Request);
     /// Takes the request of a client of normal commands that has this role.
     fn request(
         &mut self,
@@ -296,6 +298,10 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
             }
         }
         Ok(())
+    }
+
+    fn hear_own(&mut self, now: Now, request: signing::Request) {
+        self.served.member.hear_own(now, request, &mut self.served.effects);
     }
 
     fn done(&mut self, now: Now, done: Written) {

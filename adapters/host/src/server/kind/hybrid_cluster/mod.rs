@@ -5,6 +5,7 @@
 
 mod annex;
 mod clients;
+mod drafts;
 mod gate;
 mod groups;
 mod liveness;
@@ -250,6 +251,7 @@ impl HybridClusterNode {
 
     fn turn(&mut self, io: &mut Io) -> Result<(), Stopped> {
         self.follow_nodes(io);
+        self.follow_rules();
         self.search(io)?;
         self.call_roll(io);
         self.port.forget(io);
@@ -277,6 +279,7 @@ impl HybridClusterNode {
             );
         }
         self.groups.turn(io, &mut self.out, self.liveness.silent)?;
+        self.send_drafts(io);
         if io.now.mono >= self.out.observer.look_at {
             self.observe(io);
         }
@@ -308,7 +311,13 @@ impl Node for HybridClusterNode {
                 let read = frames.iter().try_for_each(|frame| self.receive(io, (id, peer), frame));
                 read.err().into_iter().for_each(|error| io.fail(id, &error));
             }
-            Event::Verified(result) => self.port.verification.take(io, result),
+            Event::Verified(result) => {
+                self.port.verification.take(io, result);
+                // A turn can bring more packets than one job takes.
+                if self.out.has_room() {
+                    self.port.verification.run(io);
+                }
+            }
             Event::Durable(Durable::Shared(Ok(Shared { asides, recalled, lines, .. }))) => {
                 io.outputs.extend(lines.into_iter().map(Output::Log));
                 self.out.journal.durable += asides as u64;

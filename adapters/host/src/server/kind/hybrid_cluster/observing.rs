@@ -94,6 +94,7 @@ impl HybridClusterNode {
             ("nodes_accused", self.out.accused.len()),
         ];
         survey.sum(counts.map(|it| (it.0, it.1 as u64)));
+        survey.sum(self.out.own.roots.figures());
         [
             self.out.observer.figures(io.now.mono, &self.census(io.now.mono), survey),
             io.figures_of_syncs(),

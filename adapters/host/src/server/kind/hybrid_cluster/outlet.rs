@@ -7,12 +7,13 @@ use crate::observer::ClusterObserver;
 use crate::server::Io;
 use crate::server::dialer::LinkId;
 use crate::server::io::{Bytes, Lane};
-use crate::signing::Reply;
+use crate::signing::{Draft, Reply};
 use crate::sorted::SortedMap;
 use crate::start::hybrid_cluster::Own;
 use crate::storage::hybrid_replica::Journal;
 use crate::wire::frame::{self, Kind};
 use quorate::id::{GroupId, Members, Slot};
+use quorate::pbft::Scope;
 use std::sync::Arc;
 
 /// A frame takes no further item once it has so many bytes.
@@ -26,10 +27,15 @@ const RECORDS: u64 = 65_536;
 /// demonstrations and tests.
 pub type Liar = Box<dyn FnMut(&Config, Members, &[u8]) -> Vec<(Members, Vec<u8>)> + Send>;
 
+/// A draft with its group and its generation.
+type Drafted = ((GroupId, u32), Box<(Scope, Draft)>);
+
 pub(super) struct Outlet {
     pub(super) own: Own,
     pub(super) journal: Journal,
     pub(super) replies: Vec<(GroupId, Arc<Reply>)>,
+    /// What is signed at the end of this turn.
+    pub(super) drafts: Vec<Drafted>,
     pub(super) liar: Option<Liar>,
     /// The frames of this turn for each node, with bulk data apart. The last one is open.
     frames: SortedMap<(Slot, bool), Vec<Vec<u8>>>,
@@ -45,6 +51,7 @@ impl Outlet {
             own,
             journal,
             replies,
+            drafts: Vec::new(),
             liar,
             frames,
             accused: Members::NONE,

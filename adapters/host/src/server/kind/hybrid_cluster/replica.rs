@@ -309,6 +309,7 @@ impl Replica {
 
     fn hear_answer(&mut self, io: &Io, out: &mut Outlet, answer: Option<String>) {
         let Some(it) = &mut self.seeking else { return };
+        it.search.takes_paths = out.own.roots.allows_paths();
         let (found, passed) =
             (self.recipe.hear(&mut it.search, &it.trusted, answer), it.search.take_passed());
         (it.asked, it.at) =
@@ -485,7 +486,7 @@ impl Replica {
         }
     }
 
-    fn say(&self, io: &mut Io, out: &mut Outlet, generation: u32, said: Said<Encoded>) {
+    pub(super) fn say(&self, io: &mut Io, out: &mut Outlet, generation: u32, said: Said<Encoded>) {
         match said {
             Said::Packet(to, (bytes, is_bulk)) => {
                 let told = out
@@ -501,6 +502,7 @@ impl Replica {
             }
             Said::Frame(to, frame) => io.reply(ConnectionId::new(to), frame),
             Said::Reply(reply) => out.replies.push((self.group, reply)),
+            Said::Draft(draft) => out.drafts.push(((self.group, generation), draft)),
         }
     }
 

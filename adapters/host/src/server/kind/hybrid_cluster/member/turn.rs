@@ -27,6 +27,7 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
             && self.held.is_empty()
             && silent == self.silent;
         if !is_steady {
+            self.served.member.council.defer_signing();
             self.hold_wishes(now.mono, silent);
         }
         self.served.member.node.driver.expected_version =
@@ -75,6 +76,7 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
 
     fn whole_turn(&mut self, now: Now, may: Allowance, silent: Members) -> Result<bool, Stopped> {
         self.silent = silent;
+        self.served.member.council.defer_signing();
         self.hold_wishes(now.mono, silent);
         let goes_on = self.served.turn(now)?;
         // A wish that another member has sent has been admitted there.
