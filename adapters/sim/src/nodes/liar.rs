@@ -1,5 +1,6 @@
 //! A member that lies without a script. It runs a correct server, whose packets it changes or delays. It also overhears the packets of
-//! all members of a single group, and sends them with any field changed. In a cluster it repeats packets in other groups.
+//! all members of a single group, and sends them with any field changed. In a cluster it repeats packets in other groups, and
+//! forges roots and paths.
 
 use super::notes::decided;
 use super::platform::{keys_of, locked};
@@ -11,11 +12,14 @@ use crate::choices::Choices;
 use crate::mutation::mutated;
 use crate::overheard::Overheard;
 use crate::swarm::hash::fold;
+use quorate::__private::certificates::Path;
 use quorate::Position;
 use quorate::group::client_of;
 use quorate::id::{GroupId, Members, Slot};
 use quorate::lease::{self, custody};
+use quorate::pbft::Message;
 use quorate::time::Span;
+use quorate_host::__private::sign_under_one_root;
 use quorate_host::config::council::Config;
 use quorate_host::group::council::{self, Answered};
 use quorate_host::group::hybrid::{self, Decided, Packet};
@@ -23,7 +27,7 @@ use quorate_host::group::hybrid_cluster::directory::{self, DIRECTORY};
 use quorate_host::group::hybrid_cluster::wire::FromNode;
 use quorate_host::server;
 use quorate_host::service::either::Extended::First;
-use quorate_host::signing::{Reply, Signer, Verifier};
+use quorate_host::signing::{Reply, Signed, Signer, Verifier};
 use quorate_host::sorted::SortedMap;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::MemberMessage;
@@ -72,6 +76,7 @@ struct Mind<C> {
     me: Slot,
     others: Members,
     group: GroupId,
+    is_in_cluster: bool,
     signer: Arc<Signer>,
     verifier: Verifier,
     rng: Choices,
@@ -93,6 +98,7 @@ impl Lies {
             me,
             others: machine.members.without(me),
             group: key.1,
+            is_in_cluster: key != SINGLE,
             signer,
             verifier: Verifier::new(roll, scope, &machine),
             habits: Habits::draw(&mut rng),
@@ -296,9 +302,36 @@ impl<C: Command> Mind<C> {
         fold(2, &(discriminant(packet), inner))
     }
 
+    /// A message or its contradiction, from one tree with both. Half of the time its path or its root is wrong.
+    fn under_false_root(
+        &mut self,
+        it: &Signed<Message>,
+        other: &Signed<Message>,
+    ) -> Option<Signed<Message>> {
+        let leaves = [it.what, mutated(&it.what, &other.what, &mut self.rng)?, other.what];
+        let (all, nth) = (sign_under_one_root(&self.signer, &leaves), self.rng.below(2) as usize);
+        let own = all[nth].signature;
+        let path = Path::of(&own)?;
+        let signature = match self.rng.below(10) {
+            0 => all[1 - nth].signature,
+            1 => path.to(&other.signature)?,
+            2 => Path { sides: path.sides ^ 2, ..path }.to(&own)?,
+            3 => Path { siblings: &path.siblings[1..], sides: 0 }.to(&own)?,
+            4 => path.to(&self.signer.message(all[nth].what).signature)?,
+            _ => own,
+        };
+        Some(Signed { signature, ..all[nth] })
+    }
+
     fn falsified(&mut self, packet: &Packet<C>) -> Option<Packet<C>> {
         let other = self.overheard.any(Some(self.kind_of(packet)), &mut self.rng)?;
         Some(match (packet, &*other) {
+            (
+                Packet::Council(council::Packet::Message(it, payload)),
+                Packet::Council(council::Packet::Message(other, _)),
+            ) if self.is_in_cluster && self.rng.below(2) == 0 => Packet::Council(
+                council::Packet::Message(self.under_false_root(it, other)?, payload.clone()),
+            ),
             (Packet::Council(it), Packet::Council(other)) => {
                 let liar = (self.me, &*self.signer, &self.verifier);
                 Packet::Council(
