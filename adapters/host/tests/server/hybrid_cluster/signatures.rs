@@ -80,7 +80,10 @@ impl Load {
 fn a_critical_command_among_many_takes_at_most_twelve_signatures_and_checks() {
     const GROUPS: u64 = 48;
     let mut load = Load::new(5, GROUPS, None);
+    let began = load.rig.world.millis();
     load.count_to(1);
+    let took = load.rig.world.millis() - began;
+    assert!(took < 500, "{took} ms: primaries wait for reports that rules 6 do not have");
     // Meanwhile the groups raise their rules.
     load.rig.world.pass(6_500);
     let before = load.signatures();

@@ -87,7 +87,13 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
         if self.may_wish && self.served.member.holds_wish() && (may.work || has_begun()) {
             self.served.member.admit_wish(now, &mut self.served.effects);
         }
-        let awaited = may.gather.then(|| self.served.member.group().members()[0].minus(silent));
+        // Below rules 7 no member reports before the command is ordered.
+        let charter = self.served.member.council.council().state().charter();
+        let gathers = may.gather
+            && (self.rules().rules.number() >= 7
+                || charter.is_closing()
+                || !charter.clients().is_complete());
+        let awaited = gathers.then(|| self.served.member.group().members()[0].minus(silent));
         self.served.member.propose_gathered(now, awaited, &mut self.served.effects);
         self.served.member.watch_turn(now.mono);
         self.served.member.note_steady();
