@@ -78,5 +78,5 @@ pub(crate) async fn checked(
     check: impl FnOnce() -> Result<(), String> + Send + 'static,
 ) -> Result<(), String> {
     let check = async { call(|| Ok(check())).await.map_err(|it| it.to_string())? };
-    last.to_its_end(check).await.map_err(|it| it.to_string())?
+    last.get_detached(check).await.map_err(|it| it.to_string())?
 }

@@ -23,7 +23,7 @@ impl<T: Clone> Shared<T> {
     }
 
     /// As [`get`](Self::get), but a look that has begun goes on if its future is dropped.
-    pub(crate) async fn to_its_end(
+    pub(crate) async fn get_detached(
         self,
         look: impl Future<Output = T> + Send + 'static,
     ) -> Result<T, JoinError>

@@ -57,8 +57,8 @@ pub struct Remains {
     former: Option<(u64, Lock)>,
 }
 
-/// A group, the folder of its database, and the entries of its log.
-type Left<C> = (GroupId, PathBuf, Vec<(EntryId, Stamp, Body<C>)>);
+/// Each group, the folder of its database, and the entries of its log.
+type Left<C> = Vec<(GroupId, PathBuf, Vec<(EntryId, Stamp, Body<C>)>)>;
 
 impl Remains {
     /// Reads the data folder of a node that does not run, and applies everything in its logs, whether it was committed or not. The
@@ -84,7 +84,7 @@ impl Remains {
         config: &Config,
         state: impl Fn() -> S + Send + 'static,
         now: Now,
-    ) -> Result<(Self, Vec<Left<S::Command>>), Error> {
+    ) -> Result<(Self, Left<S::Command>), Error> {
         let (data, me) = (&config.node.data, NodeId::new(config.node.id));
         let lock = folder::lock(data, &data.display().to_string())?;
         let folder = Folder::open_at(

@@ -80,6 +80,13 @@ impl Nodes {
             } else {
                 format!("{own}advertise = '{address}'\n")
             };
+            let own = match plan.kind {
+                Kind::Hybrid | Kind::HybridCluster if plan.is_distant => format!(
+                    "{own}council_listen = '{}'\n",
+                    councils[id - 1].replace(DISTANT, "0.0.0.0")
+                ),
+                _ => own,
+            };
             let tls = format!("[tls]\nidentity = 'keys/node-{id}{suffix}.pem'\n");
             fs::write(&config, own + if plan.has_tls { &tls } else { "" } + &shared)?;
             let (mut node, log) =

@@ -17,14 +17,22 @@
 //! - **K9** After a start, a replica does not run while `f + 1` nodes say that its group has a later life, or may be about to:
 //!   `RollCall::clearance` in the server.
 //! - **K10** A member takes no key that the directory has replaced, even if its group still lists it: `Tables::overrules`.
+//! - **K11** A statement enters a signed root only when it may be sent, because a leaf can be guessed: `Replica::say` in the server.
+//! - **K12** A message has a path only once the node's directory has rules 7, and never in the directory, from which a node that is behind
+//!   learns that: `Verifier::takes_paths`.
+//! - **K13** A member fills only its own blank, and only in a certificate from its own vault or log: `Signer::complete`.
 //!
 //! **Scheduling**
 //!
 //! - **Idle groups** send nothing and have no timer. That is safe: a leader gains nothing by it that it would not gain by empty heartbeats. A
 //!   follower wakes when it gets a request, or when its leader's node is silent. A group also becomes idle while up to `f` members are silent.
-//! - **Overload.** At most 16 idle groups of a node begin a critical command at a time, and the others wait in line. While more councils
+//! - **Overload.** At most 48 idle groups of a node begin a critical command at a time, and the others wait in line. While more councils
 //!   have work, their timeouts grow in proportion. So overload causes few changes of view. The council of a group without a quorum rests.
-//!   Requests of one other node start work in at most 32 groups at a time.
+//!   Requests of one other node start work in at most 96 groups at a time. Below rules 7 these limits are 16 and 32.
+//! - **Shared signatures.** A node signs the votes, checkpoints, statuses, reports and answers of one turn together: one Merkle root for up
+//!   to 32 of them, over all groups but the directory. A client does so with its requests. Each statement carries its path of at most
+//!   194 bytes, so evidence and backups can be checked alone. A node remembers the last 512 roots of each signer.
+//! - **Busy nodes** tell a commit with the next entries, and send half as many heartbeats.
 //! - **Leaders** are spread again after replicas have moved, and 5 s after a node has returned. That time doubles with each further return, up to
 //!   320 s, so a liar cannot keep pulling its groups back.
 //! - **Primaries** change after a minute as in a single group, but only at every 32nd position. So idle groups keep theirs.
