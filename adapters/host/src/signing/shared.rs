@@ -8,7 +8,7 @@
 //! Bytes that end with an *empty* path have a signature of their own. With it a client says that it reads paths, and a member that it
 //! accepts them. A program that knows no paths takes them for a tail without meaning.
 //!
-//! A path has at most 266 bytes, and a member signs up to 256 answers of one position together. Each vote has its own signature, so evidence has no paths.
+//! A path has at most 266 bytes, and a member signs up to 256 answers of one position together. Votes share a signature only in a hybrid cluster.
 
 use super::hash::{context, digest};
 use super::keys::Keys;

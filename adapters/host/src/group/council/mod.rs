@@ -33,7 +33,7 @@
 //! | the host's requests beyond those watched | one of each of 4,096 clients, signed and decoded | 128 MiB | |
 //! | the host's payloads | `(n + 4)W` of 256 KiB | 512 MiB | |
 //! | the host's answers, for clients that ask again | 4 KiB of each of 4,096, and the newest 64 MiB of longer ones | 80 MiB | |
-//! | the host's executed requests, by name, with their answers of up to 128 bytes | 64 of each of 4,096 clients | 160 MiB | |
+//! | the host's executed requests, by name, with their answers of up to 128 bytes | 64 of each of 4,096 clients | 200 MiB | |
 //! | the host's evidence files | 8 about each member | 2 MiB on the disk | |
 //! | the host's states | `n + 5`, and one that is being fetched, of at most 256 MiB | with states of 16 MiB: 160 MiB | |
 //!
