@@ -42,7 +42,8 @@ impl Roots {
     pub(super) fn insert(&self, key: PublicKey, root: &[u8], signature: &Signature) {
         let (name, mut known) = (name_of(root, signature), self.known());
         if known.len() >= KEYS && !known.contains_key(&key) {
-            known.pop_first();
+            // The keys that still sign come back, with one check for each root in use.
+            known.clear();
         }
         known.entry(key).or_default().insert(name, OF_A_KEY);
     }
@@ -83,5 +84,19 @@ mod tests {
         roots.insert(liar, b"root", &signature);
         (0..OF_A_KEY).for_each(|it| roots.insert(liar, &it.to_le_bytes(), &signature));
         assert_eq!([liar, honest].map(|it| roots.contains(it, b"root", &signature)), [false, true]);
+    }
+
+    #[test]
+    fn keys_that_are_silent_take_no_room_for_good() {
+        let (roots, signature) = (Roots::default(), Signature::from_bytes(&[1; 64]));
+        for client in 0..=u8::MAX {
+            let mut key = [0xff; 32];
+            key[31] = client;
+            roots.insert(PublicKey::new(key), b"root", &signature);
+        }
+        assert_eq!(roots.known().len(), KEYS);
+        let members = [[1; 32], [2; 32]].map(PublicKey::new);
+        members.iter().for_each(|it| roots.insert(*it, b"root", &signature));
+        assert_eq!(members.map(|it| roots.contains(it, b"root", &signature)), [true; 2]);
     }
 }
