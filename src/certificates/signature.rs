@@ -109,7 +109,12 @@ mod form {
 
     impl Fields<Option<Rest>> {
         fn signature<E: de::Error>(self) -> Result<Signature, E> {
-            let (r, sides, siblings) = self.path.unwrap_or_else(|| (self.r, 0, List::new()));
+            let Some((r, sides, siblings)) = self.path else {
+                return Ok(Signature::plain(self.r, self.s));
+            };
+            if self.r != MARK || (siblings.is_empty() && r != MARK) {
+                return Err(E::custom("a path is empty, or lacks its mark"));
+            }
             let signature = Path { siblings: &siblings, sides }.to(&Signature::plain(r, self.s));
             signature.ok_or_else(|| E::custom("a path has more sides than siblings"))
         }

@@ -32,7 +32,7 @@
 //! 2 + m · (1 + m(w + 1))      the new-view message of the current view, and one that contradicts it
 //! ```
 //!
-//! That is 15,466 for four members and a window of 256: a megabyte.
+//! That is 15,466 for four members and a window of 256: 3.5 MB, because each signature has room for a path.
 
 use super::accusation::Accusation;
 use super::checked::Checked;

@@ -1,7 +1,9 @@
 //! A busy node signs the words of all its groups together.
 
+use super::annex::{backup, nodes_with, restore_first};
 use super::batches::increment;
-use super::rig::{ANN, Line, Response, Rig, WITHIN, Wires, group};
+use super::life::node;
+use super::rig::{ANN, BOB, Line, Response, Rig, WITHIN, Wires, group};
 use crate::harness::Computer;
 use crate::harness::computer::keys;
 use crate::harness::files::Both;
@@ -11,6 +13,7 @@ use quorate::hlc::Stamp;
 use quorate::id::{Digest, GroupId, Index, Slot};
 use quorate::pbft::{self, Checkpoint, Message};
 use quorate::time::Span;
+use quorate_host::__private::among_liars::Source;
 use quorate_host::__private::sign_under_one_root;
 use quorate_host::client::group::SignedRequest;
 use quorate_host::client::hybrid_cluster::Client;
@@ -18,10 +21,10 @@ use quorate_host::group::{council, hybrid::Packet};
 use quorate_host::server::Liar;
 use quorate_host::service::either::Extended;
 use quorate_host::signing::evidence::{Evidence, MemberKeys};
-use quorate_host::signing::{Accusation, Rejected, Roll, Signer, Verifier};
+use quorate_host::signing::{Accusation, Rejected, Roll, Signature, Signer, Verifier};
 use quorate_host::sorted::SortedMap;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 struct Load {
     rig: Rig,
@@ -45,6 +48,12 @@ impl Load {
 
     /// Keeps one command under way in each group, until each has counted to this number.
     fn count_to(&mut self, last: i64) {
+        self.count_with(last, |_| {});
+    }
+
+    /// The same, with something that happens before the first requests are sent.
+    fn count_with(&mut self, last: i64, meanwhile: impl FnOnce(&mut Self)) {
+        let mut meanwhile = Some(meanwhile);
         let request = || SignedRequest::<Response>::critical::<Both>(increment()).unwrap();
         let (mut idle, mut asked) = (Vec::from_iter(self.counts.keys().copied()), SortedMap::new());
         while !(idle.is_empty() && asked.is_empty()) {
@@ -55,6 +64,7 @@ impl Load {
                     group,
                 );
             }
+            meanwhile.take().into_iter().for_each(|it| it(self));
             let line = &mut Line(&mut self.rig.world, &mut self.wires);
             self.client.wait(line, now.mono.after(Span::millis(10)));
             for (ticket, outcome) in self.client.take_ended() {
@@ -159,4 +169,155 @@ fn a_lie_under_a_root_convinces_a_third_party_and_a_second_path_is_no_lie() {
     for sides in ["03", "05", "0100"] {
         assert!(check(&file.replace(r#"path": "01"#, &format!(r#"path": "{sides}"#))).is_err());
     }
+}
+
+fn contains(bytes: &[u8], part: &[u8]) -> bool {
+    bytes.windows(part.len()).any(|it| it == part)
+}
+
+const MARK: [u8; 32] = *b"quorate: a path follows this one";
+
+/// Otherwise a liar could write a plain signature so that only programs with rules 7 read it.
+#[test]
+fn a_signature_has_one_encoding() {
+    let (r, s) = ([1_u8; 32], [2_u8; 32]);
+    let read = |parts: &[&[u8]]| postcard::from_bytes::<Signature>(&parts.concat()).ok();
+    let plain = read(&[&r, &s]).unwrap();
+    assert_eq!(serde_json::to_value(plain).unwrap(), serde_json::json!({ "r": r, "s": s }));
+    let with_path = read(&[&MARK, &s, &r, &[1, 1], &[3; 32]]).unwrap();
+    for it in [plain, with_path, read(&[&MARK, &s, &MARK, &[0, 0]]).unwrap()] {
+        assert_eq!(read(&[&postcard::to_stdvec(&it).unwrap()]), Some(it));
+        assert_eq!(serde_json::from_value(serde_json::to_value(it).unwrap()).ok(), Some(it));
+    }
+    assert_eq!(read(&[&MARK, &s, &r, &[2, 1], &[3; 32]]), None);
+    assert_eq!(read(&[&MARK, &s, &r, &[0, 6], &[3; 6 * 32]]), None);
+    assert_eq!(read(&[&MARK, &s, &r, &[0, 0]]), None, "an empty path");
+    let unmarked = serde_json::json!({ "r": s, "s": s, "path": (r, 0, [r]) });
+    assert!(serde_json::from_value::<Signature>(unmarked).is_err());
+}
+
+#[test]
+fn k13_no_blank_leaves_a_node_and_a_restart_changes_no_view_change() {
+    let said = Arc::new(Mutex::new((SortedMap::new(), 0)));
+    let watch = || -> Option<Liar> {
+        let said = Arc::clone(&said);
+        Some(Box::new(move |config, to, bytes| {
+            let signatures = match Packet::<()>::from_bytes(bytes) {
+                Some(Packet::Council(council::Packet::Message(it, _))) => vec![it.signature],
+                Some(Packet::Council(council::Packet::Stable(it))) => {
+                    it.certificate.signatures.to_vec()
+                }
+                Some(Packet::Council(council::Packet::ViewChange(it))) => {
+                    let (mut said, place) =
+                        (said.lock().unwrap(), (config.node.group.id, it.change.what.view));
+                    assert_eq!(
+                        *said.0.entry(place).or_insert_with(|| it.change.clone()),
+                        it.change
+                    );
+                    said.1 += u32::from(contains(bytes, &MARK));
+                    let proofs = it.proofs.claims.iter().chain([&it.proofs.stable]);
+                    proofs.flat_map(|it| it.signatures.to_vec()).collect()
+                }
+                _ => Vec::new(),
+            };
+            assert!(!signatures.contains(&Signature::from_bytes(&[0; 64])));
+            vec![(to, bytes.to_vec())]
+        }))
+    };
+    let mut load = Load::new(4, 4, watch());
+    load.count_to(2);
+    load.rig.world.crash(4);
+    load.count_with(3, |Load { rig, client, wires, .. }| {
+        for _ in 0..10_000 {
+            if said.lock().unwrap().1 > 0 {
+                break;
+            }
+            wires.pump(&mut rig.world, client);
+            rig.world.pass(1);
+        }
+        assert!(said.lock().unwrap().1 > 0, "no view-change message has a path");
+        let computer = rig.world.crash(1);
+        rig.start_as(1, computer, watch());
+    });
+    (1..=3).for_each(|id| assert_eq!(load.rig.figure(id, 0, "nodes_accused"), 0));
+}
+
+#[test]
+fn shared_requests_whose_replies_are_lost_take_effect_once_across_a_move() {
+    let mut load = Load::new(4, 4, None);
+    load.count_to(2);
+    load.count_with(4, |Load { rig, client, wires, .. }| {
+        let frames = client.take_frames();
+        let is_shared = |it: &[u8]| it[0] > 0 && it.ends_with(b"\xffshared\xff");
+        assert!(frames.values().any(|it| it.windows(9).any(is_shared)));
+        wires.put(&mut rig.world, frames);
+        rig.world.pass(200);
+        assert!(rig.add(5).unwrap() > 0);
+        *wires = Wires::default();
+    });
+}
+
+/// Gives each message of this node in these groups a valid path.
+fn with_paths(id: u8, groups: &'static [u64]) -> Option<Liar> {
+    Some(Box::new(move |config, to, bytes| match Packet::<()>::from_bytes(bytes) {
+        Some(Packet::Council(council::Packet::Message(it, payload)))
+            if groups.contains(&config.node.group.id) =>
+        {
+            let roll = config.council.roll().unwrap();
+            let signer =
+                Signer::new(keys(id), &roll, config.council.scope(&roll), it.from).unwrap();
+            let it = sign_under_one_root(&signer, &[it.what; 2])[0];
+            vec![(to, Packet::<()>::Council(council::Packet::Message(it, payload)).to_bytes())]
+        }
+        _ => vec![(to, bytes.to_vec())],
+    }))
+}
+
+#[test]
+fn a_backup_with_paths_restores_its_group_and_that_of_the_directory_has_none() {
+    let mut rig = Rig::empty(7, 4);
+    for id in 1..=7 {
+        rig.start_as(id, Computer::new(id), with_paths(id, if id == 2 { &[0, 1] } else { &[1] }));
+    }
+    rig.world.pass(3_000);
+    rig.operate(1, |it| it.create(group(1), group(1))).unwrap();
+    assert!(rig.acquires(ANN, 1));
+    assert!(!contains(&backup(&mut rig, 1, 0).state, &MARK));
+    rig.restart(2);
+    let nodes = nodes_with(&rig, 1);
+    let saved = backup(&mut rig, nodes[0], 1);
+    assert!(contains(&saved.state, &MARK));
+    nodes[2..].iter().for_each(|id| drop(rig.world.crash(*id)));
+    restore_first(&mut rig, Source::Backup(&saved, None), &[node(nodes[2]), node(nodes[3])])
+        .unwrap();
+    assert!(!rig.acquires(BOB, 1));
+}
+
+#[test]
+fn k12_a_node_that_has_missed_rules_7_catches_up_and_completes_a_quorum() {
+    let (mut rig, is_deaf) = (Rig::empty(4, 4), Arc::new(AtomicBool::new(false)));
+    for id in 1..=4 {
+        let is_deaf = Arc::clone(&is_deaf);
+        let lossy: Liar = Box::new(move |config, to, bytes| {
+            use council::Packet::{Message, NewView, Stable, ViewChange};
+            let is_lost = config.node.group.id == 0
+                && is_deaf.load(Ordering::Relaxed)
+                && matches!(
+                    Packet::<()>::from_bytes(bytes),
+                    Some(Packet::Council(Message(..) | Stable(_) | ViewChange(_) | NewView(_)))
+                );
+            vec![(if is_lost { to.without(Slot::new(3)) } else { to }, bytes.to_vec())]
+        });
+        rig.start_as(id, Computer::new(id), Some(lossy));
+    }
+    rig.operate(1, |it| it.create(group(1), group(4))).unwrap();
+    is_deaf.store(true, Ordering::Relaxed);
+    rig.world.pass(3_000);
+    let counts = (1..=4).map(|it| (group(it), 0)).collect();
+    let mut load = Load { client: rig.client(ANN, 1), wires: Wires::default(), rig, counts };
+    load.count_to(2);
+    assert_eq!([1, 4].map(|id| load.rig.figure(id, 0, "rules ")), [7, 6]);
+    load.rig.world.crash(3);
+    is_deaf.store(false, Ordering::Relaxed);
+    load.count_to(3);
 }
