@@ -95,6 +95,7 @@ impl Sockets {
         let (mut listeners, mut first) = (Vec::new(), None);
         for (place, listener) in wanted.into_iter().enumerate() {
             let bound = std::net::TcpListener::bind(listener.address()).and_then(|socket| {
+                quorate_host::__private::widen_backlog(&socket);
                 socket.set_nonblocking(true)?;
                 first = first.or(Some(socket.local_addr()?));
                 let mut socket = TcpListener::from_std(socket);
