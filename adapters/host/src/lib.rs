@@ -140,7 +140,7 @@ pub mod __private {
     pub use crate::service::canonical::Canonical;
     pub use crate::storage::unmerged::on_platform::merge_commands;
     pub use crate::wire::census::{Census, Condition, GroupHealth, Presence};
-    pub use crate::wire::connect::{LOOKING, Lookup, Race, backoff};
+    pub use crate::wire::connect::{LONGEST_STEP, LOOKING, Lookup, Race, backoff, link_patience};
     pub use crate::wire::socket::widen_backlog;
 
     /// Backups, restores and recoveries of every kind of node.

@@ -11,6 +11,7 @@ use crate::observer::refusals::{Reason, Refusals};
 use crate::signing::Speaker;
 use crate::sorted::SortedMap;
 use crate::tls::{Guest, Identity, Role, is_of_tls};
+use crate::wire::connect::LONGEST_STEP;
 use crate::wire::frame::{self, Kind};
 use crate::wire::protocol::Welcome;
 use quorate::id::{GroupId, NodeId, Slot};
@@ -35,6 +36,8 @@ pub(super) const OF_ONE_CLIENT: usize = 8;
 const PATIENCE: Span = Span::secs(5);
 /// The same on a port with signatures.
 const SIGNED_PATIENCE: Span = Span::secs(2);
+/// For how long such a port gives strangers more time after one was too slow.
+const LENIENT: Span = Span::secs(60);
 /// How long such a port waits for the first byte of TLS if it also allows connections without. A peer without TLS sends nothing before
 /// it has got the nonce.
 const FIRST_BYTE: Span = Span::millis(500);
@@ -93,6 +96,7 @@ pub(super) struct Port {
     clients: usize,
     open: usize,
     refusals: Refusals,
+    lenient_until: Instant,
 }
 
 impl Port {
@@ -108,7 +112,17 @@ impl Port {
         let (has_tls, allows_plain) =
             (identity.is_some(), identity.is_some_and(Identity::allows_plain));
         let refusals = Refusals::default();
-        Self { group, is_signed: false, has_tls, allows_plain, most, clients, open: 0, refusals }
+        Self {
+            group,
+            is_signed: false,
+            has_tls,
+            allows_plain,
+            most,
+            clients,
+            open: 0,
+            refusals,
+            lenient_until: Instant::ORIGIN,
+        }
     }
 
     /// A port on which peers prove it. It uses less than half of so many files, because the node may have another port.
@@ -213,6 +227,14 @@ impl Connections {
         port.most.saturating_sub(taken)
     }
 
+    /// How long a stranger has for a step. One that was too slow may be distant, so the next get more, while half of the room is free.
+    fn time_to_greet(&self, id: ConnectionId, now: Instant) -> Span {
+        let Some(port) = id.port().and_then(|it| self.ports.get(it)) else { return PATIENCE };
+        let is_lenient =
+            port.is_signed && now < port.lenient_until && self.room(id) > port.most / 2;
+        if is_lenient { LONGEST_STEP } else { port.patience() }
+    }
+
     fn port(&mut self, id: ConnectionId) -> Option<&mut Port> {
         self.ports.get_mut(id.port()?)
     }
@@ -239,7 +261,10 @@ impl Io {
             self.enter(id, remote);
             return None;
         }
-        let patience = self.connections.port(id)?.patience();
+        let patience = match report {
+            Report::Secured(_) => self.connections.time_to_greet(id, self.now.mono),
+            _ => self.connections.port(id)?.patience(),
+        };
         let it = self.connections.open.get_mut(&id)?;
         match (report, it.peer) {
             (Report::Gone, _) => self.forget(id),
@@ -294,7 +319,6 @@ impl Io {
             return self.tell(id, Told::Abort);
         };
         let Port { group, is_signed, has_tls, allows_plain, .. } = *port;
-        let patience = port.patience();
         if is_full {
             port.refusals.count(Reason::Full);
             let oldest = self.connections.strangers(id, is_signed).next();
@@ -307,6 +331,7 @@ impl Io {
             }
             return self.tell(id, Told::Close);
         }
+        let patience = self.connections.time_to_greet(id, self.now.mono);
         let mut it = Connection::new(Some(remote), Peer::Stranger, self.after(patience));
         if is_signed && allows_plain {
             it.plain_at = self.after(FIRST_BYTE);
@@ -494,6 +519,8 @@ impl Io {
             } else if self.is_due(silent_at) {
                 if peer.is(Peer::Stranger) {
                     self.connections.count(id, Reason::Silent);
+                    let until = self.now.mono.after(LENIENT);
+                    self.connections.port(id).into_iter().for_each(|it| it.lenient_until = until);
                 }
                 self.abort(id);
             } else if self.is_due(plain_at) {

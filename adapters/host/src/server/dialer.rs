@@ -11,7 +11,7 @@ use super::{Io, Output};
 use crate::sorted::SortedMap;
 use crate::tls::rustls::pki_types::ServerName;
 use crate::tls::{Identity, is_of_tls};
-use crate::wire::connect::{Lookup, Race, backoff};
+use crate::wire::connect::{Lookup, Race, backoff, link_patience};
 use crate::wire::frame::{self, Kind};
 use quorate::id::{GroupId, NodeId, Slot};
 use quorate::time::{Instant, Span};
@@ -20,7 +20,7 @@ use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-/// How long an attempt to connect may take, and how long the other end may take no bytes.
+/// How long an attempt to connect may take at first, and how long the other end may take no bytes.
 const PATIENCE: Span = Span::secs(2);
 /// The most frames that wait for a connection, and the most bytes in them.
 const FRAMES: usize = 1_024;
@@ -177,6 +177,10 @@ struct Link {
     waiting_bytes: usize,
     /// Whether further bulk data is dropped.
     is_full: bool,
+    /// How long an attempt to connect usually has.
+    to_connect: Span,
+    /// Whether the usual times have sufficed. Then timeouts suggest a cut, whose end short attempts notice sooner.
+    is_near: bool,
 }
 
 impl Link {
@@ -205,6 +209,8 @@ pub(super) struct Links {
     resolve: Resolve,
     /// The last answers of the name server.
     names: SortedMap<String, Lookup>,
+    /// How many steps have taken too long at each address. A search opens a new link for each question.
+    timeouts: SortedMap<String, usize>,
     last: ConnectionId,
 }
 
@@ -215,6 +221,7 @@ impl Links {
             identity,
             resolve,
             names: SortedMap::new(),
+            timeouts: SortedMap::new(),
             last: ConnectionId::first(None),
         }
     }
@@ -227,6 +234,26 @@ impl Links {
     /// Whether bulk data for this link would be dropped.
     pub(super) fn is_full(&self, id: LinkId) -> bool {
         self.all.get(&id).is_none_or(|it| it.is_full || !matches!(it.state, State::Open(..)))
+    }
+
+    /// How long a step of this link may take now.
+    fn patience(&self, id: LinkId, usual: fn(&Link) -> Span) -> Span {
+        let Some(link) = self.all.get(&id) else { return PATIENCE };
+        let timeouts = self.timeouts.get(&link.target.address).copied().unwrap_or(0);
+        link_patience(usual(link), timeouts, if link.is_near { 32 } else { 2 })
+    }
+
+    fn count_timeout(&mut self, id: LinkId) {
+        let Some(link) = self.all.get(&id) else { return };
+        if self.timeouts.len() >= NAMES {
+            self.timeouts.clear();
+        }
+        *self.timeouts.entry(link.target.address.clone()).or_default() += 1;
+    }
+
+    /// Lets the next attempt take as long to connect as for an answer, because its failure counts as proof that no node is there.
+    pub(super) fn insist(&mut self, id: LinkId) {
+        self.all.entry(id).and_modify(|it| it.to_connect = it.target.patience);
     }
 
     fn with(&mut self, connection: ConnectionId) -> Option<(LinkId, &mut Link)> {
@@ -252,6 +279,8 @@ impl Io {
             waiting: Vec::new(),
             waiting_bytes: 0,
             is_full: false,
+            to_connect: PATIENCE,
+            is_near: false,
         };
         self.links.all.insert(id, link);
     }
@@ -310,6 +339,7 @@ impl Io {
                     }
                 }
                 State::Racing(until) if self.is_due(until) => {
+                    self.links.count_timeout(id);
                     let running =
                         self.links.all.get(&id).into_iter().flat_map(|it| it.race.running());
                     for connection in Vec::from_iter(running.copied()) {
@@ -318,6 +348,7 @@ impl Io {
                 }
                 State::Racing(_) => self.try_next(node, id),
                 State::Trying { attempt, stage, until, .. } if self.is_due(until) => {
+                    self.links.count_timeout(id);
                     self.hear_dialed(node, attempt.connection, stage.timed_out());
                 }
                 State::Open(_, Some(until)) if self.is_due(until) => {
@@ -380,6 +411,7 @@ impl Io {
 
     /// Goes on with the race.
     fn try_next(&mut self, node: &mut dyn Node, id: LinkId) {
+        let patience = self.links.patience(id, |it| it.to_connect);
         let (now, Some(link)) = (self.now.mono, self.links.all.get_mut(&id)) else { return };
         if link.race.is_lost() {
             let unknown = || Failure::Broke(frame::Error::Io(ErrorKind::AddrNotAvailable.into()));
@@ -389,7 +421,7 @@ impl Io {
         let due = link.race.due(now).map(|it| (self.links.last.advance(), it));
         if let Some((connection, address)) = due {
             link.race.begun(now, address, connection);
-            link.state = State::Racing(now.after(PATIENCE));
+            link.state = State::Racing(now.after(patience));
         }
         let next = link.race.deadline().map_or(PATIENCE, |it| it.since(now));
         self.after(next);
@@ -399,7 +431,8 @@ impl Io {
     /// Connects to the address of an attempt once more.
     fn redial(&mut self, attempt: Attempt, is_plain: bool) {
         self.tell(attempt.connection, Told::Abort);
-        let (connection, until) = (self.links.last.advance(), self.after(PATIENCE));
+        let patience = self.links.patience(attempt.link, |it| it.to_connect);
+        let (connection, until) = (self.links.last.advance(), self.after(patience));
         let Some(link) = self.links.all.get_mut(&attempt.link) else { return };
         let attempt = Attempt { connection, ..attempt };
         link.state = State::Trying { attempt, stage: Stage::Connects, is_plain, until };
@@ -425,6 +458,7 @@ impl Io {
         let Some(link) = self.links.all.get_mut(&id) else { return };
         (link.waiting, link.waiting_bytes, link.is_full) = (Vec::new(), 0, false);
         let now = self.now.mono;
+        link.to_connect = PATIENCE;
         link.failing = Some((link.failing.map_or(now, |it| it.0), now));
         if let State::Open(connection, _) = std::mem::replace(&mut link.state, State::Paused(until))
         {
@@ -512,8 +546,9 @@ impl Io {
 
     /// Gives the other node time for its next frame.
     fn expect(&mut self, attempt: Attempt, next: Stage, kind: Kind) {
+        let patience = self.links.patience(attempt.link, |it| it.target.patience);
         let Some(link) = self.links.all.get_mut(&attempt.link) else { return };
-        let Target { group, patience, .. } = link.target;
+        let group = link.target.group;
         if let State::Trying { stage, until, .. } = &mut link.state {
             (*stage, *until) = (next, self.now.mono.after(patience));
         }
@@ -543,9 +578,13 @@ impl Io {
 
     /// Lets the frames of a link use this connection. Returns `false` if the attempt is over.
     pub(super) fn accept_link(&mut self, attempt: Attempt) -> bool {
+        let is_near = self.links.patience(attempt.link, |_| PATIENCE) == PATIENCE;
         let Some((_, link)) = self.links.with(attempt.connection) else { return false };
         (link.state, link.waiting_bytes) = (State::Open(attempt.connection, None), 0);
         let waiting = std::mem::take(&mut link.waiting);
+        link.is_near = is_near;
+        let address = link.target.address.clone();
+        self.links.timeouts.remove(&address);
         // So the stream notices when the other node closes the connection.
         self.tell(attempt.connection, Told::Expect(Kind::Hello, None));
         waiting

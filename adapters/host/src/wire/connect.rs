@@ -32,6 +32,15 @@ pub(crate) fn patience(usual: Span, timeouts: usize, nodes: usize) -> Span {
     usual.times(2_u64.saturating_pow((timeouts / nodes.max(1)).trailing_ones()))
 }
 
+/// The most time of a step that no caller ends. TCP repeats ever more seldom, so a longer attempt would miss a node that returns.
+pub const LONGEST_STEP: Span = Span::secs(8);
+
+/// How long such a step may take after so many timeouts, of which `round` make one round.
+#[must_use]
+pub fn link_patience(usual: Span, timeouts: usize, round: usize) -> Span {
+    patience(usual, timeouts, round).min(LONGEST_STEP)
+}
+
 /// Tries the addresses of a name as RFC 8305 says: the families take turns, and an attempt begins when the one before has failed or has
 /// run for a moment. `T` is the host's socket.
 #[derive(Debug)]

@@ -292,3 +292,28 @@ fn a_logger_gets_the_lines_about_a_primary_that_is_replaced() {
     assert_eq!((world[2].log.len(), world[3].said("member 2: view 1 begins")), (0, 1));
     assert_eq!(ends.map(|it| it.count()), [1; 3]);
 }
+
+#[test]
+fn attempts_that_time_out_get_up_to_eight_seconds() {
+    for elsewhere in [Elsewhere::Hangs, Elsewhere::Answers] {
+        let mut world = alone(100, elsewhere);
+        world.pass(70_000);
+        let attempts = world.attempts_on(7_002);
+        let seconds = Vec::from_iter(attempts.windows(2).map(|it| (it[1] - it[0]) / 1_000));
+        assert_eq!(seconds[..16], [2, 2, 4, 4, 2, 2, 8, 8].repeat(2));
+    }
+}
+
+#[test]
+fn after_a_slow_stranger_the_next_have_longer_unless_they_are_many() {
+    let mut world = alone(64, Elsewhere::Hangs);
+    let first = world.connect(7_001);
+    world.closes_after(&first, 2_000);
+    let all = [(); 6].map(|()| world.connect(7_001));
+    world.pass(2_000);
+    assert_eq!(closed(&all), [3, 4, 5]);
+    world.closes_after(&all[0], 6_000);
+    world.pass(60_000);
+    let last = world.connect(7_001);
+    world.closes_after(&last, 2_000);
+}

@@ -175,6 +175,9 @@ impl Roster {
         for (id, (ends, entry)) in wanted {
             let (address, name) = (ends.address.clone(), one_node(group, ends.to));
             io.open_link(id, Target { address, name, group, patience: PATIENCE, pause: PAUSE });
+            if record.begin_asking(ends.to) {
+                io.links.insist(id);
+            }
             record.link_begun(io.now.mono, &ends);
             let link = Link {
                 ends,
@@ -282,12 +285,17 @@ impl Roster {
         why: Miss,
     ) {
         let Some(Link { ends, is_reported, .. }) = self.links.get_mut(&id) else { return };
+        record.end_asking(ends.to);
         match why {
             Miss::Lost(error) => record.link_lost(io.now.mono, ends, &error),
             Miss::Failed(failure) => match failure.lasting().filter(|_| !*is_reported) {
                 Some(why) => {
                     *is_reported = true;
                     io.warn(format!("node {} at {}: {why}", ends.to, ends.address));
+                }
+                // The log has a refusal once.
+                None if matches!(failure, Failure::Refused(_)) => {
+                    record.link_failed(io.now.mono, ends, None);
                 }
                 None => record.link_failed(io.now.mono, ends, Some(&failure)),
             },

@@ -12,6 +12,8 @@ use std::time::Duration;
 
 /// How long a node has to answer that it still runs.
 pub(super) const ONE: Duration = Duration::from_secs(1);
+/// How long it has to accept a connection, before it counts as stopped.
+const TO_ACCEPT: Duration = Duration::from_secs(5);
 
 /// Checks the signatures of a backup.
 pub type Check<'a> = &'a dyn Fn(&Backup) -> Result<(), Refusal>;
@@ -61,7 +63,7 @@ pub fn running(
         None => match network.status(address, group, ONE) {
             Ok(_) => Some(Ok(None)),
             // A node that does not accept this certificate may belong to a group that works.
-            Err(failure) => network.accepts(address, ONE).then_some(Err(failure)),
+            Err(failure) => network.accepts(address, TO_ACCEPT).then_some(Err(failure)),
         },
     };
     thread::scope(|scope| {
@@ -85,7 +87,7 @@ pub fn running_in_cluster<'a>(
 ) -> Option<(NodeId, &'a String)> {
     let listed = config.nodes.iter().map(|it| (it.node, &it.address));
     let mut all = listed.chain(known.iter().map(|it| (it.0, &it.1)));
-    all.find(|it| it.0.number() != config.node.id && network.accepts(it.1, ONE))
+    all.find(|it| it.0.number() != config.node.id && network.accepts(it.1, TO_ACCEPT))
 }
 
 /// The other founders in the configuration file.

@@ -100,6 +100,7 @@ impl Nodes {
     pub(in crate::server) fn seek_rivals(&mut self, io: &mut Io, addresses: SortedSet<String>) {
         self.rivals = Vec::from_iter(addresses);
         self.search(io, self.rivals.clone());
+        io.links.insist(LinkId::Search);
         self.rivals =
             self.links.get(&LinkId::Search).map(|it| it.addresses.clone()).unwrap_or_default();
     }
@@ -137,6 +138,7 @@ impl Nodes {
                 return io.close_link(id);
             }
             link.open(io, id);
+            io.links.insist(id);
             return io.pause_link(id, if is_rival { REFUSED } else { Span::ZERO });
         }
         if let Some(why) = failure.lasting().filter(|it| link.reported.as_ref() != Some(it)) {

@@ -21,6 +21,7 @@ use crate::storage::asides::Records;
 use crate::storage::hybrid_replica::{Place, Store, Stored};
 use crate::storage::records::Record;
 use crate::storage::shared_log::Task;
+use crate::wire::connect::link_patience;
 use quorate::id::{GroupId, Members, Slot};
 use quorate::time::{Instant, Span};
 use std::collections::VecDeque;
@@ -63,6 +64,7 @@ struct Seeking {
     at: Instant,
     /// The node that is asked, and the number of the question.
     asked: Option<(Slot, u64)>,
+    timeouts: usize,
 }
 
 pub(super) struct Replica {
@@ -338,7 +340,8 @@ impl Replica {
     /// Asks the next node, if the directory has planned a generation that this replica lacks.
     fn seek(&mut self, io: &Io, out: &mut Outlet) {
         let now = io.now.mono;
-        if self.seeking.as_ref().is_some_and(|it| it.asked.is_some() && it.at <= now) {
+        if let Some(it) = self.seeking.as_mut().filter(|it| it.asked.is_some() && it.at <= now) {
+            it.timeouts += 1;
             self.hear_answer(io, out, None);
         }
         let Origin::Directory(site) = &self.origin else { return };
@@ -355,12 +358,14 @@ impl Replica {
                 trusted: site.trusted(),
                 at: now.after(BETWEEN),
                 asked: None,
+                timeouts: 0,
             })
         });
         if it.at <= now {
             let (address, number) = it.search.next();
             let node = site.node_with(address).unwrap_or(Slot::new(u8::MAX));
-            (it.asked, it.at) = (Some((node, number)), now.after(WITHIN));
+            let within = link_patience(WITHIN, it.timeouts, it.search.nodes());
+            (it.asked, it.at) = (Some((node, number)), now.after(within));
             out.send(Members::only(node), (self.group, Carried::Question(number), &[]), false);
         }
     }

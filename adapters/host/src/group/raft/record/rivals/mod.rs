@@ -2,7 +2,8 @@
 //!
 //! A member of a group that began anew asks the other nodes of its configuration file how their groups stand, unless a majority of
 //! the nodes in the file are members of its own. A node that is the only member takes part once all have answered or were silent for
-//! [`PATIENCE`]. A node listens before it asks, so of two that reach each other the later one hears of the earlier one. A node ends
+//! [`PATIENCE`]. A node is not silent while the first look-up of its name, or the first connection to it, is under way.
+//! A node listens before it asks, so of two that reach each other the later one hears of the earlier one. A node ends
 //! for good in these cases:
 //!
 //! 1. It has never taken part, and another node has. A node of the lost group counts only if that group works, or has a majority of
@@ -26,6 +27,8 @@ use std::path::PathBuf;
 
 /// How long a node waits for the answers when it starts.
 const PATIENCE: Span = Span::secs(2);
+/// How long it waits for a first attempt that does not end.
+const LONGEST: Span = Span::secs(60);
 /// After how many answers of other nodes one that has given none counts as stopped. All are asked equally often.
 const OUTLASTED: u32 = 100;
 
@@ -49,6 +52,8 @@ pub(crate) struct Rivals {
     since: Option<Instant>,
     /// A node that has answered since the last check, and that may yet take part in another group.
     undecided: Option<NodeId>,
+    /// The nodes whose first question is under way.
+    awaited: SortedSet<NodeId>,
 }
 
 /// What follows from the answer of a node of another group.
@@ -89,6 +94,7 @@ impl Rivals {
             waits: is_alone,
             since: None,
             undecided: None,
+            awaited: SortedSet::new(),
         })
     }
 
@@ -159,6 +165,18 @@ impl GroupRecord {
     /// Makes the node ask the others of its file, if it must.
     pub(crate) fn look_for(&mut self, rivals: Option<Rivals>) {
         self.rivals = rivals;
+    }
+
+    /// A first question to this node begins. Returns whether this one waits for its outcome.
+    pub(crate) fn begin_asking(&mut self, node: NodeId) -> bool {
+        self.rivals.as_mut().is_some_and(|it| it.waits && it.awaited.insert(node))
+    }
+
+    /// A question has ended, with or without an answer.
+    pub(crate) fn end_asking(&mut self, node: NodeId) {
+        if let Some(it) = &mut self.rivals {
+            it.awaited.remove(&node);
+        }
     }
 
     /// The nodes that may run in a rival group.
@@ -272,7 +290,8 @@ impl GroupRecord {
             return Founding::Asks;
         }
         let waited = now.since(*rivals.since.get_or_insert(now));
-        if rivals.running.len() < rivals.named.len() && waited < PATIENCE {
+        let patience = if rivals.awaited.is_empty() { PATIENCE } else { LONGEST };
+        if rivals.running.len() < rivals.named.len() && waited < patience {
             return Founding::Asks;
         }
         (rivals.waits, rivals.is_new) = (false, false);

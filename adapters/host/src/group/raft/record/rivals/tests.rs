@@ -49,6 +49,7 @@ fn ends(members: usize, answers: &[Heard]) -> bool {
         waits: false,
         since: None,
         undecided: None,
+        awaited: SortedSet::new(),
     };
     let (me, mine) = node(1, members.max(1), LOST + 50);
     let mine = Standing { stays: rivals.is_majority(members), ..mine.unwrap() };
