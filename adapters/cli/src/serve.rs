@@ -7,7 +7,7 @@ use crate::recover::{self, naming_folder};
 use crate::running::{self, End};
 use crate::supervised::Ended;
 use crate::verdict::Failure;
-use crate::{http, join, log, merge};
+use crate::{http, join, log, merge, signals};
 use quorate::id::GroupId;
 use quorate_host::__private::joining_through;
 use quorate_host::clock::Pulse;
@@ -22,10 +22,16 @@ use quorate_host::service::data::Beside;
 use quorate_host::service::rules::Policy;
 use quorate_host::service::{Service, lease};
 use quorate_host::start::{StartError, hybrid::has_entered};
+use quorate_host::storage::store::address_of;
 use quorate_std::ask::Asker;
 use std::fmt::Display;
 use std::path::Path;
-use std::time::Duration;
+use std::thread;
+use std::time::{Duration, Instant};
+
+/// How long a new node waits for its own name, and the pause between two look-ups. Caches often keep a miss for 30 s.
+const UNLISTED: Duration = Duration::from_secs(60);
+const PAUSE: Duration = Duration::from_millis(500);
 
 /// What the command line says.
 #[derive(Clone, Copy)]
@@ -46,10 +52,10 @@ pub(crate) fn run(file: &Path, flags: Flags<'_>) -> Result<(), Ended> {
     let mut node = Node::load(file, flags)?;
     // Ends when this function returns.
     let _http = node.answer_http()?;
-    node.prepare()?;
+    node.with_name(Node::prepare)?;
     let end = loop {
         let was_newcomer = node.is_newcomer();
-        match node.run_once()? {
+        match node.with_name(Node::run_once)?.unwrap_or(Ok(End::Signal)) {
             Ok(end) => break end,
             Err(Stopped(why)) if was_newcomer && why == hybrid::MEMBERS_CHANGED => {
                 log::info(format!(
@@ -144,6 +150,41 @@ impl<'a> Node<'a> {
         let pulse = self.settings.pulse.insert(Pulse::default());
         http::start((&self.config, group), self.settings.identity.as_ref(), address, pulse)
             .map(Some)
+    }
+
+    /// Repeats a step of the start that lacks only the node's own name: a name server lists a container after it has started.
+    /// `None` after a signal.
+    fn with_name<T>(&self, step: fn(&Self) -> Result<T, Ended>) -> Result<Option<T>, Ended> {
+        let node = &self.config.node;
+        let name = node.advertise.as_ref().unwrap_or(&node.listen);
+        let (unlisted, mut since) = (format!("cannot find {name}: "), None);
+        loop {
+            let ended = match step(self) {
+                Ok(done) => return Ok(Some(done)),
+                Err(ended) => ended,
+            };
+            if !matches!(&ended.failure, Failure::Usage(it) | Failure::Refused(it) if it.contains(&unlisted))
+            {
+                return Err(ended);
+            }
+            let since = since.get_or_insert_with(|| {
+                log::info(format!(
+                    "{} waits up to {UNLISTED:?} until the name server knows its address {name}",
+                    self.name()
+                ));
+                Instant::now()
+            });
+            loop {
+                thread::sleep(PAUSE);
+                if signals::is_stopped() {
+                    return Ok(None);
+                } else if since.elapsed() > UNLISTED {
+                    return Err(ended);
+                } else if address_of(node).is_ok() {
+                    break;
+                }
+            }
+        }
     }
 
     /// Does what comes before the first start. Only a node of a single Raft group joins before it runs.

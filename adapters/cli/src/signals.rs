@@ -23,6 +23,11 @@ pub(crate) fn stop_signal() -> io::Result<impl Future<Output = ()> + Send> {
     })
 }
 
+/// Whether a future of [`stop_signal`] is ready.
+pub(crate) fn is_stopped() -> bool {
+    STOPPED.lock().is_ok_and(|it| it.as_ref().is_some_and(|stopped| *stopped.borrow()))
+}
+
 /// Installs the signal handlers, and starts the thread that waits for a signal.
 fn watch_signals() -> io::Result<watch::Receiver<bool>> {
     use tokio::signal::unix::{SignalKind, signal};
