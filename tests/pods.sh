@@ -7,9 +7,8 @@
 set -euo pipefail
 declare -A options=([raft]="" [hybrid]="--tolerates byzantine" [pbft]=--pbft [cluster]=--cluster [hybrid-cluster]="--cluster --tolerates byzantine")
 if [ -z "${KIND:-}" ]; then
-    program=$(realpath "$1") runs=() failed=0; shift
-    for kind in ${*:-${!options[*]}}; do KIND=$kind unshare -nmpf --kill-child --mount-proc "$0" "$program" & runs+=($!); done
-    for run in "${runs[@]}"; do wait "$run" || failed=1; done
+    program=$(realpath "$1") failed=0; shift
+    for kind in ${*:-${!options[*]}}; do KIND=$kind unshare -nmpf --kill-child --mount-proc "$0" "$program" || failed=1; done
     [ $failed = 0 ] && echo "pods: ok"
     exit
 fi
@@ -61,6 +60,8 @@ client "$acquire" >/dev/null
 held=$(grant)
 
 pkill -9 quorate && while pgrep -r R,S,D quorate >/dev/null; do sleep 0.1; done
+if client "${list/timeout 1m/timeout 1s}" >silent 2>&1; then exit 1; fi
+grep -qi "connection refused" silent || { cat silent; exit 1; }
 start 2 1 13 14
 are_ready
 [ "$(grant)" = "$held" ]

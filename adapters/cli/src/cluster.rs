@@ -137,7 +137,7 @@ impl Signed {
                     match Failure::from(failure) {
                         Failure::NoAnswer(line) => crate::verdict::no_answer(
                             &line,
-                            quorate_std::tls_mismatch(
+                            quorate_std::__private::why_silent(
                                 &addresses,
                                 config.directory.council.group,
                                 self.identity.as_ref(),

@@ -113,8 +113,8 @@ pub(crate) fn conclude_with(failure: &Failure, code: u8) -> ExitCode {
     ExitCode::from(code)
 }
 
-/// The failure of a request without an answer, with its cause if that is a mismatch of TLS.
-pub(crate) fn no_answer(line: &str, mismatch: Option<String>) -> Failure {
-    let cause = mismatch.map(|it| format!(". Also, {}", plain(&it)));
+/// The failure of a request without an answer, with its cause if that is known.
+pub(crate) fn no_answer(line: &str, cause: Option<String>) -> Failure {
+    let cause = cause.map(|it| format!(". Also, {}", plain(&it)));
     Failure::NoAnswer(format!("{line}{}", cause.unwrap_or_default()))
 }

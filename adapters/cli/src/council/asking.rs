@@ -14,9 +14,9 @@ use quorate_host::group::hybrid::{Certified, Decided, Rules};
 use quorate_host::service::lease::{Answer, Query};
 use quorate_host::signing::{Keys, PublicKey};
 use quorate_host::tls::Identity;
+use quorate_std::__private::why_silent;
 use quorate_std::ask::Asker;
 use quorate_std::council::client::{self, Client};
-use quorate_std::tls_mismatch;
 use std::fmt::Display;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
@@ -104,7 +104,7 @@ pub(crate) fn read(
         client::Failure::Unknown if matches!(client.cause(), Some(session::Failure::Refused(_))) => failed(client, &failure),
         client::Failure::Unknown => no_answer(
             "not enough members gave the same answer in time; `quorate status` shows which nodes run",
-            client.tls_mismatch(),
+            client.why_silent(),
         ),
         client::Failure::Meaningless => failed(client, &failure),
     })
@@ -118,17 +118,17 @@ pub(crate) fn no_answer_from<'a>(
     line: &str,
 ) -> Failure {
     let addresses: Vec<_> = addresses.cloned().collect();
-    no_answer(line, tls_mismatch(&addresses, group, asker.identity()))
+    no_answer(line, why_silent(&addresses, group, asker.identity()))
 }
 
 pub(crate) fn failed(client: &Client, failure: &client::Failure) -> Failure {
     match client.cause().cloned().map(Failure::from) {
-        Some(Failure::NoAnswer(line)) => return no_answer(&line, client.tls_mismatch()),
+        Some(Failure::NoAnswer(line)) => return no_answer(&line, client.why_silent()),
         Some(other) => return other,
         None => {}
     }
     match failure {
-        client::Failure::Unknown => no_answer(&failure.to_string(), client.tls_mismatch()),
+        client::Failure::Unknown => no_answer(&failure.to_string(), client.why_silent()),
         client::Failure::Meaningless => Failure::Refused(failure.to_string()),
     }
 }

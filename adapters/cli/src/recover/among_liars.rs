@@ -22,7 +22,7 @@ pub(super) fn run(
 ) -> Verdict {
     let directory =
         backup.and_then(|it| Backup::load(&certified_file(it.1.parent()?, DIRECTORY)).ok());
-    let asker = Asker::new(signed.identity.clone());
+    let asker = Asker::new(signed.identity.clone()).patient(signed.timeout);
     // `restore` checks the signatures.
     let mut fetch = |address: &str| {
         asker.certified_backup((&[address.to_owned()], group), 0, signed.timeout, |_| Ok(())).ok()

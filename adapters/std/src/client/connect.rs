@@ -5,7 +5,7 @@ use super::{Failure, boxed, time_left};
 use crate::sockets::outcome;
 use crate::workers::lock;
 use mio::{Events, Interest, Poll, Token};
-use quorate_host::__private::{LOOKING, Lookup, Race};
+use quorate_host::__private::{LONGEST_STEP, LOOKING, Lookup, Race, link_patience};
 use quorate_host::clock::Clock;
 use quorate_host::disk::transient::{PAUSE, is_passing};
 use quorate_host::tls::Identity;
@@ -57,11 +57,19 @@ impl Steps {
         Self::new(each, Instant::now() + left.clamp(each, STEPS * each))
     }
 
-    /// For a caller that asks once. The longer of the two times is for all steps together, and for the look-up.
+    /// For a link of which so many attempts in a row have taken too long.
+    #[must_use]
+    pub fn of_link(usual: Duration, timeouts: usize) -> Self {
+        Self::of(link_patience(usual.into(), timeouts, 1).into())
+    }
+
+    /// For a caller that asks once. The longer of the two times is for all steps together, and for the look-up. Of a long time, each
+    /// step gets a share.
     ///
     /// # Errors
     /// The clock cannot count that far.
     pub fn once(each: Duration, all: Duration) -> Result<Self, Failure> {
+        let each = each.max((all / (2 * STEPS)).min(LONGEST_STEP.into()));
         let lookup = all.max(each);
         let end = Instant::now().checked_add(lookup);
         let end = end.ok_or_else(|| Failure::Refused("the timeout is too long".to_owned()))?;

@@ -1,4 +1,4 @@
-//! Finds out whether nodes gave no answer because they and this client disagree about TLS.
+//! Finds out why nodes gave no answer: they and this client may disagree about TLS, or a step of connecting fails.
 
 use crate::client::connect::{Steps, tcp};
 use crate::client::stream::Stream;
@@ -6,7 +6,7 @@ use quorate::id::GroupId;
 use quorate_host::tls::{Identity, any_member, is_mismatch};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::Hello;
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::thread;
 use std::time::Duration;
 
@@ -23,21 +23,43 @@ pub fn tls_mismatch(
     group: GroupId,
     identity: Option<&Identity>,
 ) -> Option<String> {
+    findings(addresses, group, identity).into_iter().find(|it| it.0).map(|it| it.1)
+}
+
+/// As [`tls_mismatch`]. If there is none, names each node that cannot be reached, and the step that fails.
+#[must_use]
+pub fn why_silent(
+    addresses: &[String],
+    group: GroupId,
+    identity: Option<&Identity>,
+) -> Option<String> {
+    let all = findings(addresses, group, identity);
+    let mismatch = all.iter().find(|it| it.0).map(|it| it.1.clone());
+    mismatch.or_else(|| all.into_iter().map(|it| it.1).reduce(|line, it| format!("{line}; {it}")))
+}
+
+/// For each node that cannot be reached, whether that is because of TLS, and a line.
+fn findings(
+    addresses: &[String],
+    group: GroupId,
+    identity: Option<&Identity>,
+) -> Vec<(bool, String)> {
     thread::scope(|scope| {
         let probes = addresses.iter().filter_map(|address| {
             let probe = move || match probe(address, group, identity) {
-                Ok(ALERT) if identity.is_none() => {
-                    Some(format!("{address} demands TLS; give your certificate with --identity"))
+                Ok(ALERT) if identity.is_none() => Some((
+                    true,
+                    format!("{address} demands TLS; give your certificate with --identity"),
+                )),
+                Ok(_) => None,
+                Err(error) => {
+                    Some((is_mismatch(&error), format!("{address} cannot be reached ({error})")))
                 }
-                Err(error) if is_mismatch(&error) => {
-                    Some(format!("{address} cannot be reached ({error})"))
-                }
-                _ => None,
             };
             thread::Builder::new().spawn_scoped(scope, probe).ok()
         });
         let probes: Vec<_> = probes.collect();
-        probes.into_iter().find_map(|it| it.join().ok()?)
+        probes.into_iter().filter_map(|it| it.join().ok()?).collect()
     })
 }
 
@@ -52,5 +74,14 @@ fn probe(address: &str, group: GroupId, identity: Option<&Identity>) -> io::Resu
         (&stream).write_all(&hello)?;
     }
     let mut first = [0; 2];
-    (&stream).read_exact(&mut first).map(|()| first)
+    let Err(error) = (&stream).read_exact(&mut first) else { return Ok(first) };
+    match error.kind() {
+        // It has answered in the handshake, and may wait for a hello.
+        ErrorKind::WouldBlock | ErrorKind::TimedOut if identity.is_some() => Ok(first),
+        ErrorKind::WouldBlock | ErrorKind::TimedOut => {
+            Err(io::Error::other("timed out waiting for its hello"))
+        }
+        ErrorKind::UnexpectedEof => Err(io::Error::other("it hung up before its hello")),
+        _ => Err(error),
+    }
 }

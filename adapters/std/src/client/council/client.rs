@@ -159,6 +159,14 @@ impl Client {
         crate::tls_mismatch(addresses, *group, identity.as_ref())
     }
 
+    /// The same, or else the step that fails for each member that cannot be reached.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn why_silent(&self) -> Option<String> {
+        let (addresses, group, identity) = &self.peers;
+        crate::client::mismatch::why_silent(addresses, *group, identity.as_ref())
+    }
+
     /// Checks that the role in the client's certificate allows commands. The members do not answer them otherwise.
     ///
     /// # Errors

@@ -37,7 +37,8 @@ pub(super) struct Links {
 /// The threads that send. Drop their queues before this value, which waits for them.
 #[derive(Default)]
 pub(super) struct Threads {
-    links: Vec<JoinHandle<()>>,
+    /// Each says whether it makes a long attempt to connect, for which a drop does not wait.
+    links: Vec<(JoinHandle<()>, Arc<AtomicBool>)>,
     is_over: Arc<AtomicBool>,
 }
 
@@ -70,8 +71,20 @@ impl Links {
             let is_over = Arc::clone(&it.threads.is_over);
             let (greet, opened) = (Arc::clone(greet), Arc::clone(opened));
             let (identity, stream) = (identity.cloned(), None);
-            let link = Link { address, group, identity, to, greet, opened, is_over, stream };
-            it.threads.links.push(spawn("link", move || link.run(&waiting))?);
+            let is_slow = Arc::default();
+            let link = Link {
+                address,
+                group,
+                identity,
+                to,
+                greet,
+                opened,
+                is_over,
+                is_slow: Arc::clone(&is_slow),
+                timeouts: 0,
+                stream,
+            };
+            it.threads.links.push((spawn("link", move || link.run(&waiting))?, is_slow));
             it.queues.add(to, Box::new(move |frame| frames.send(frame)));
         }
         Ok(it)
@@ -93,7 +106,8 @@ impl Threads {
 impl Drop for Threads {
     fn drop(&mut self) {
         self.is_over.store(true, Ordering::Relaxed);
-        self.links.drain(..).for_each(|it| drop(it.join()));
+        let prompt = self.links.drain(..).filter(|it| !it.1.load(Ordering::Relaxed));
+        prompt.for_each(|it| drop(it.0.join()));
     }
 }
 
@@ -106,6 +120,8 @@ struct Link {
     greet: Greet,
     opened: Opened,
     is_over: Arc<AtomicBool>,
+    is_slow: Arc<AtomicBool>,
+    timeouts: usize,
     stream: Option<Arc<Stream>>,
 }
 
@@ -132,7 +148,14 @@ impl Link {
 
     fn write(&mut self, frame: &[u8]) -> bool {
         if self.stream.is_none() && !self.is_over.load(Ordering::Relaxed) {
-            self.stream = self.connect().inspect_err(|_| pass_over(&self.address)).ok();
+            let (began, steps) = (Instant::now(), Steps::of_link(PATIENCE, self.timeouts));
+            self.is_slow.store(steps.each > PATIENCE, Ordering::Relaxed);
+            self.stream = self.connect(steps).inspect_err(|_| pass_over(&self.address)).ok();
+            self.is_slow.store(false, Ordering::Relaxed);
+            self.timeouts = match self.stream {
+                Some(_) => 0,
+                None => self.timeouts + usize::from(began.elapsed() >= steps.each),
+            };
         }
         let mut rest = frame;
         while let (Some(stream), false) = (&mut self.stream, rest.is_empty()) {
@@ -152,8 +175,8 @@ impl Link {
     }
 
     /// Opens a connection, and proves who connects.
-    fn connect(&self) -> Result<Arc<Stream>, frame::Error> {
-        let (identity, steps) = (self.identity.as_ref(), Steps::of(PATIENCE));
+    fn connect(&self, steps: Steps) -> Result<Arc<Stream>, frame::Error> {
+        let identity = self.identity.as_ref();
         let stream = secured(&self.address, steps, identity, any_member(identity, self.group))?;
         break_when_cut(stream.tcp());
         let nonce = handshake::read(&stream, Kind::Hello, self.group, steps.until())?;

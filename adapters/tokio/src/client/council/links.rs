@@ -74,7 +74,8 @@ pub(crate) fn open<T: DeserializeOwned + Send + 'static, U: Send + 'static>(
     let (greet, replies, keep) = (Arc::clone(greet), replies.clone(), Box::new(keep));
     let (identity, stream, inbox) = (identity.cloned(), None, Inbox::default());
     tasks.spawn(boxed(
-        Link { address, group, identity, to, greet, replies, keep, stream, inbox }.run(waiting),
+        Link { address, group, identity, to, greet, replies, keep, stream, inbox, timeouts: 0 }
+            .run(waiting),
     ));
     Box::new(move |frame| frames.send(frame).is_ok())
 }
@@ -91,6 +92,7 @@ struct Link<T, U> {
     stream: Option<Stream>,
     /// What has arrived on the connection and is not decoded yet.
     inbox: Inbox,
+    timeouts: usize,
 }
 
 impl<T: DeserializeOwned, U> Link<T, U> {
@@ -131,7 +133,12 @@ impl<T: DeserializeOwned, U> Link<T, U> {
 
     async fn write(&mut self, frame: &[u8]) -> bool {
         if self.stream.is_none() {
-            self.stream = self.connect().await.inspect_err(|_| pass_over(&self.address)).ok();
+            let (began, steps) = (Instant::now(), Steps::of_link(PATIENCE, self.timeouts));
+            self.stream = self.connect(steps).await.inspect_err(|_| pass_over(&self.address)).ok();
+            self.timeouts = match self.stream {
+                Some(_) => 0,
+                None => self.timeouts + usize::from(began.elapsed() >= steps.each),
+            };
         }
         let Some(stream) = &mut self.stream else { return false };
         if write_steadily(stream, frame, PATIENCE).await.is_err() {
@@ -141,13 +148,12 @@ impl<T: DeserializeOwned, U> Link<T, U> {
     }
 
     /// Opens a connection, and proves who connects.
-    async fn connect(&mut self) -> Result<Stream, frame::Error> {
+    async fn connect(&mut self, steps: Steps) -> Result<Stream, frame::Error> {
         let tls = (self.identity.as_ref(), any_member(self.identity.as_ref(), self.group));
-        let mut stream =
-            connect(&self.address, Steps::of(PATIENCE), tls, |it| break_when_cut(it)).await?;
+        let mut stream = connect(&self.address, steps, tls, |it| break_when_cut(it)).await?;
         self.inbox = Inbox::default();
         let nonce = read(&mut stream, &mut self.inbox, Kind::Hello, self.group);
-        let hello = (self.greet)(self.to, within(PATIENCE, nonce).await?);
+        let hello = (self.greet)(self.to, within(steps.each, nonce).await?);
         within(PATIENCE, write_hello(&mut stream, self.group, &hello)).await?;
         Ok(stream)
     }
