@@ -4,7 +4,9 @@
 //! |---|---|
 //! | A name with several addresses | all are tried, 250 ms apart, IPv6 and IPv4 in turns (RFC 8305) |
 //! | A slow name server | a member waits for it. A client asks other nodes meanwhile, and uses the late answer |
-//! | A distant node | a client gives each step a second: look-up, TCP, TLS, hello, question. Later rounds give more, up to its timeout. Members give TCP 2 s, and a council's port gives its whole handshake 2 s |
+//! | A distant node | a client gives each step a second: look-up, TCP, TLS, hello, question. Later rounds give more, up to its timeout. Members and signed clients begin with 2 s, and give up to 8 s after timeouts |
+//! | A single question | each step has a sixteenth of the caller's timeout, at least 1 s and at most 8 s |
+//! | A stranger at a council's port | has 2 s for each step. For a minute after one has timed out it has 8 s, while half of the room for strangers is free |
 //! | A node that is away | the pause between attempts grows to 0.5 s, and between look-ups to 2 s. A member that returns and connects is reached at once |
 
 use quorate::time::{Instant, Span};
