@@ -196,8 +196,11 @@ pub(super) fn read(
     }
     clients.extend(members.iter().map(as_client));
     let group = file.consensus_group.as_ref().map(toml::Spanned::get_ref);
+    // A critical request waits in the council for up to four round trips.
+    let preset = group.and_then(|it| it.preset.as_ref()).and(node.group.heartbeat_timeout_ms);
+    let usual = preset.map_or(0, |it| 3 * it).max(1_000);
     let timeout =
-        group.and_then(|it| it.request_timeout_ms.as_ref()).map_or(1_000, |it| *it.get_ref());
+        group.and_then(|it| it.request_timeout_ms.as_ref()).map_or(usual, |it| *it.get_ref());
     if let Some(operator) = group.and_then(|it| it.operator.as_ref()) {
         clients.push(Client { id: OPERATOR.number(), key: read_key(operator)? });
     }

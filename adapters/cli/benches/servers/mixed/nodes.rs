@@ -177,6 +177,9 @@ impl Nodes {
             Kind::Raft if self.plan.is_distant => raft + "read_lease_drift_ppm = 1000\n",
             Kind::Raft => raft,
             Kind::Hybrid => hybrid,
+            Kind::Council if self.plan.is_distant => {
+                "[group]\nrequest_timeout_ms = 3000\n".to_owned()
+            }
             Kind::Council => "[group]\n".to_owned(),
             Kind::Cluster => format!("[groups]\n{raft}"),
             Kind::HybridCluster => {

@@ -49,7 +49,8 @@ impl<S: Service> Asking<S> {
     /// Begins the attempt anew, because the host writes its frame only now. The node took so long to say its identity.
     #[doc(hidden)]
     pub fn connected(&mut self, now: Now, round_trip: Span) {
-        self.pace.attempt = round_trip.times(3).max(ATTEMPT.into());
+        // A read at a follower takes up to four round trips, and one more if the group is quiesced.
+        self.pace.attempt = round_trip.times(6).max(ATTEMPT.into());
         self.pace.grace = now.mono.after(self.pace.attempt).min(self.pace.end);
         let timeout = Span::from(self.timeout);
         self.machine.prepare(None, self.pace.attempt.min(timeout), timeout);
