@@ -16,9 +16,15 @@ const RESETS: u8 = 4;
 const HASHES: u8 = 5;
 const REFUNDS_ALONE: u8 = 6;
 
+/// Nodes sort a `HashMap`, but not what hides one.
+fn in_any_order<S: serde::Serializer>(all: &HashMap<u8, u8>, to: S) -> Result<S::Ok, S::Error> {
+    to.collect_map(Vec::from_iter(all))
+}
+
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Shop<const MISTAKE: u8> {
     sold: u32,
+    #[serde(serialize_with = "in_any_order")]
     prices: HashMap<u8, u8>,
     visits: Counter,
     sign: Register<String>,

@@ -57,3 +57,14 @@ fn with_a_round_trip_of_100_ms_4096_clients_commit_15000_commands_a_second() {
     println!("{answered} commands in a second");
     assert!((15_000..=CLIENTS * 10).contains(&answered), "{answered}");
 }
+
+#[test]
+fn the_preset_for_a_wan_gives_the_council_more_time() {
+    use crate::harness::files::{hybrid_file, parse_hybrid};
+    let timeouts = ["preset = 'lan'", "preset = 'wan'", "preset = 'wan'\nrequest_timeout_ms = 700"]
+        .map(|it| {
+            let file = hybrid_file(1, 4).replace("tolerates", &format!("{it}\ntolerates"));
+            parse_hybrid(&file).council.timeout.as_millis()
+        });
+    assert_eq!(timeouts, [1_000, 3_000, 700]);
+}

@@ -8,7 +8,8 @@ use super::tenants::Tenancy;
 use crate::swarm::oracle::{Verdict, Violation};
 use crate::world::SECOND;
 
-const BATON: Tenancy = Tenancy { tenant: 0, group: GROUP, scope: "baton" };
+/// A lease that the clients of the deployment do not take.
+const OWN: Tenancy = Tenancy { tenant: 0, group: GROUP, scope: "contended" };
 
 fn founded(kind: Kind, liars: usize) -> Deployment {
     let mut it = Deployment::new(0, kind, false);
@@ -25,10 +26,8 @@ fn founded(kind: Kind, liars: usize) -> Deployment {
 }
 
 fn contend(it: &mut Deployment) -> Verdict {
-    // The clients of the deployment may have taken the baton already.
-    let own = Tenancy { scope: "contended", ..BATON };
-    assert!(it.hold(own, 3_600 * SECOND)?);
-    (0..20).try_for_each(|_| it.hold(own.rival(), SECOND).map(drop))
+    assert!(it.hold(OWN, 3_600 * SECOND)?);
+    (0..20).try_for_each(|_| it.hold(OWN.rival(), SECOND).map(drop))
 }
 
 #[test]
@@ -42,7 +41,7 @@ fn one_liar_too_many_gives_a_lease_to_two_holders() {
 /// Returns whether the other tenant gets the lease then.
 fn is_free_after(kind: Kind, reboots: bool, outage: u64, step: u64) -> Result<bool, Violation> {
     let mut it = founded(kind, 0);
-    assert!(it.hold(BATON, 3_600 * SECOND)?);
+    assert!(it.hold(OWN, 3_600 * SECOND)?);
     // A group of a hybrid cluster takes rules 7 with its first lease.
     it.sleep(5 * SECOND)?;
     (0..4).for_each(|at| it.stop(at, reboots));
@@ -54,7 +53,7 @@ fn is_free_after(kind: Kind, reboots: bool, outage: u64, step: u64) -> Result<bo
         it.run(SECOND)?;
         it.stop(at, false);
     }
-    it.hold(BATON.rival(), SECOND)
+    it.hold(OWN.rival(), SECOND)
 }
 
 #[test]
@@ -104,12 +103,11 @@ fn a_lease_outlives_a_restart_of_all_nodes_at_new_addresses_behind_slow_names() 
         it.create_groups().unwrap();
         it.sleep(3 * SECOND).unwrap();
         it.console.is_quiet = true;
-        let own = Tenancy { scope: "contended", ..BATON };
-        assert!(it.hold(own, 3_600 * SECOND).unwrap(), "{kind}");
+        assert!(it.hold(OWN, 3_600 * SECOND).unwrap(), "{kind}");
         (0..4).for_each(|at| it.stop(at, false));
         locked(&it.names).renumber(3 * SECOND);
         let stopped_at = it.world.now;
-        assert!(!it.hold(own.rival(), SECOND).unwrap(), "{kind}");
+        assert!(!it.hold(OWN.rival(), SECOND).unwrap(), "{kind}");
         assert!(it.world.now > stopped_at + SECOND, "{kind} has not waited for the names");
     }
 }
