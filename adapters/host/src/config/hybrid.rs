@@ -198,7 +198,7 @@ pub(super) fn read(
     let group = file.consensus_group.as_ref().map(toml::Spanned::get_ref);
     // A critical request waits in the council for up to four round trips.
     let preset = group.and_then(|it| it.preset.as_ref()).and(node.group.heartbeat_timeout_ms);
-    let usual = preset.map_or(0, |it| 3 * it).max(1_000);
+    let usual = preset.map_or(0, |it| it.saturating_mul(3)).max(1_000);
     let timeout =
         group.and_then(|it| it.request_timeout_ms.as_ref()).map_or(usual, |it| *it.get_ref());
     if let Some(operator) = group.and_then(|it| it.operator.as_ref()) {

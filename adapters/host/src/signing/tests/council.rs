@@ -18,6 +18,7 @@ enum Packet {
 }
 
 /// A record on a member's disk: a write with its certificate.
+#[allow(clippy::large_enum_variant, reason = "a test has few of them")]
 enum Record {
     Alone(Write),
     Prepared(SignedPrepared),
