@@ -56,6 +56,8 @@ impl Deployment {
         let stopped = Vec::from_iter(dead.iter().map(|at| NodeId::new(self.nodes[*at].id)));
         dead.into_iter().for_each(|at| self.give_back(at));
         self.sleep(SECOND)?;
+        // The file of a dead node may list no node that runs.
+        let file = self.newest_file().expect("it is a hybrid cluster");
         for (group, backups) in lost {
             self.restore_signed(&file, (group, &stopped), &backups)?;
         }
