@@ -3,11 +3,12 @@
 use super::{ATTEMPT, Endpoint, Operator, PAUSE, Transport};
 use crate::client::session::Failure;
 use crate::group::hybrid_cluster::annex::Amendment;
-use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory};
+use crate::group::hybrid_cluster::directory::{Command, DIRECTORY, Directory};
 use crate::group::hybrid_cluster::site::addresses;
 use crate::group::hybrid_cluster::wire::ToNode;
 use crate::service::Service;
 use crate::wire::diagnostics::WAITING;
+use quorate::StateMachine as _;
 use quorate::codec::Codec;
 use quorate::id::{Members, NodeId};
 
@@ -42,7 +43,13 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
             );
             return self.late(&format!("node {id}"), &why);
         }
-        self.amend(Amendment::Addresses(slot, new), "the node has left; add it anew")?;
+        let amendment = Amendment::Addresses(slot, new);
+        // The others do not reach the node, so it may be the one that holds the rules back.
+        self.await_rules(Directory::rules_needed_by(&Command::Amend(amendment.clone()))).map_err(|it| match it {
+            Failure::Refused(why) => Failure::Refused(format!("{why}. If it is node {id}, first run it at its former addresses until the rules have risen")),
+            other => other,
+        })?;
+        self.amend(amendment, "the node has left; add it anew")?;
         self.has_readdressed = true;
         let directory = self.directory()?;
         if self.await_version(&directory, Members::only(slot)).is_empty() {
