@@ -83,6 +83,8 @@ pub enum Output {
         bytes: Bytes,
     },
     /// Make both files durable, and then give [`Input::Synced`]. The member may take other inputs meanwhile. It asks for one sync at a time.
+    ///
+    /// At this place among the writes, a host may append zeros to either file, for example to fill a word of flash.
     Sync(Receipt),
     /// The read with this number may use [`Member::state`] now.
     Readable(u64),

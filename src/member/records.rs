@@ -4,6 +4,8 @@
 //! A file begins with an *image*: the records of everything that the member keeps. The file with the newer whole image counts.
 //!
 //! Each seal says which earlier one was durable. That tells a write that a crash has cut off from later damage.
+//!
+//! Zeros between records are padding, and no checksum covers them. A host that writes whole words adds them at a sync.
 
 use super::RecoverError;
 use super::frames::Checksum;
@@ -86,9 +88,16 @@ impl<'a> Records<'a> {
         Some((kind, take(&mut self.0, length as usize).ok()?))
     }
 
+    fn skip_padding(&mut self) -> &mut Self {
+        while let [0, rest @ ..] = self.0 {
+            self.0 = rest;
+        }
+        self
+    }
+
     /// The contents of the records of one kind.
     pub(super) fn of(mut self, kind: Kind) -> impl Iterator<Item = &'a [u8]> + Clone {
-        core::iter::from_fn(move || self.split())
+        core::iter::from_fn(move || self.skip_padding().split())
             .filter(move |it| it.0 == kind as u8)
             .map(|it| it.1)
     }
@@ -101,7 +110,7 @@ impl<'a> Records<'a> {
     /// The records after the last one of this kind, or all.
     pub(super) fn after(mut self, kind: Kind) -> Self {
         let mut rest = self;
-        while let Some((next, _)) = self.split() {
+        while let Some((next, _)) = self.skip_padding().split() {
             if next == kind as u8 {
                 rest = self;
             }
@@ -123,7 +132,7 @@ fn scan(file: usize, bytes: &[u8]) -> Found<'_> {
     let mut found = Found { file, records: Records::default(), last: None, rest: bytes };
     let (mut unread, mut sum) = (Records(bytes), Checksum::NEW);
     loop {
-        let from = unread.0;
+        let from = unread.skip_padding().0;
         let Some((kind, _)) = unread.split() else { return found };
         if kind == Kind::Seal as u8 {
             let last @ Some(_) = Seal::at(from).filter(|it| it.checksum == sum.0) else {
