@@ -49,6 +49,27 @@ pub enum Error<E> {
     },
     /// The flash was not resumed, or an earlier call failed. Open it again, and call `resume`.
     NotReady,
+    /// A member's file has outgrown its half of the region. A restart shortens the file. Before that recurs, copy each half to the
+    /// beginning of a half of a larger, erased region.
+    Full {
+        /// How many bytes the region has.
+        given: u32,
+    },
+    /// The region has a replica's log, a later format, or files that were written with another range.
+    OtherLayout {
+        /// Where that begins.
+        address: u32,
+    },
+    /// The bytes for [`Files::contents`](crate::Files::contents) are not the region's, or the buffer for a copy is too short.
+    NotTheRegion {
+        /// How many bytes are needed.
+        length: u32,
+    },
+    /// A word does not keep what was written to it. Copy the region to other sectors, or replace the board.
+    Worn {
+        /// The address of its slot.
+        address: u32,
+    },
 }
 
 impl<E: Debug> Display for Error<E> {
@@ -75,6 +96,23 @@ impl<E: Debug> Display for Error<E> {
             Self::TooLong { length, longest } => write!(
                 f,
                 "a record has {length} bytes and may have {longest}: open the flash for longer ones"
+            ),
+            Self::Full { given } => write!(
+                f,
+                "a file has filled its half of the region of {given} bytes: restart to shorten it, and copy each half \
+                 to the beginning of a half of a larger, erased region"
+            ),
+            Self::OtherLayout { address } => write!(
+                f,
+                "the data at {address:#x} have another format or range: use the program and the range that wrote them"
+            ),
+            Self::NotTheRegion { length } => write!(
+                f,
+                "these are not the {length} bytes of the region: give its place in memory, or room for all of it"
+            ),
+            Self::Worn { address } => write!(
+                f,
+                "the flash is worn out at {address:#x}: copy the region to other sectors, or replace the board"
             ),
             Self::NotReady => f.write_str(
                 "the flash was not resumed, or it failed before: open it again, and resume the replica",

@@ -3,8 +3,8 @@
 use crate::Error;
 use crate::record::{Kind, Start};
 use crate::recovery::Log;
-use crate::region::{Payload, Record, Region, Walk, measure};
-use core::ops::{Bound, RangeBounds};
+use crate::region::{Payload, Record, Region, Walk, measure, region_of};
+use core::ops::RangeBounds;
 use embedded_storage::nor_flash::NorFlash;
 use quorate::StateMachine;
 use quorate::codec::{Codec, Sink, decode_all};
@@ -414,37 +414,6 @@ impl<D: NorFlash, const LONGEST: usize> Flash<D, LONGEST> {
         };
         replayed.map_err(Error::Replica)
     }
-}
-
-/// Checks the range, and divides it into two areas of whole sectors.
-fn region_of<D: NorFlash>(
-    device: D,
-    range: impl RangeBounds<u32>,
-) -> Result<Region<D>, Error<D::Error>> {
-    let capacity = u32::try_from(device.capacity()).unwrap_or(u32::MAX);
-    let sector = D::ERASE_SIZE as u32;
-    let start = match range.start_bound() {
-        Bound::Included(start) => *start,
-        Bound::Excluded(before) => before.saturating_add(1),
-        Bound::Unbounded => 0,
-    };
-    let end = match range.end_bound() {
-        Bound::Included(last) => last.saturating_add(1),
-        Bound::Excluded(end) => *end,
-        Bound::Unbounded => capacity,
-    };
-    if start > end || end > capacity || !start.is_multiple_of(sector) || !end.is_multiple_of(sector)
-    {
-        return Err(Error::Range { start, end, sector, capacity });
-    }
-    let given = end.saturating_sub(start);
-    let sectors = given.checked_div(sector).unwrap_or(0) / 2;
-    // The length of a record has three bytes.
-    let length = sectors.saturating_mul(sector).min(1 << 24);
-    if length == 0 {
-        return Err(Error::TooSmall { needed: sector.saturating_mul(2), given });
-    }
-    Ok(Region { device, start, length })
 }
 
 /// Passes the records of a write to `take`. Each entry has a record of its own, so a restart needs room for only one.

@@ -4,10 +4,12 @@
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 mod error;
+mod files;
 mod flash;
 mod record;
 mod recovery;
 mod region;
 
 pub use error::Error;
+pub use files::Files;
 pub use flash::Flash;

@@ -90,6 +90,16 @@ impl Start {
     }
 }
 
+/// What begins an area with a [file](crate::files).
+pub(crate) fn mark() -> [u8; HEADER] {
+    encode([tag(b'M', VERSION), 0, 0], 0)
+}
+
+/// Whether these bytes begin an area of any format and version.
+pub(crate) fn begins_area(bytes: &[u8; HEADER]) -> bool {
+    decode(bytes, 0).is_some()
+}
+
 /// One byte and a number of three bytes.
 const fn tag(code: u8, number: u32) -> u32 {
     number << 8 | code as u32

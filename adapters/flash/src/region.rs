@@ -2,11 +2,12 @@
 
 use crate::Error;
 use crate::record::{HEADER, Header, Kind, Measure, Start};
+use core::ops::{Bound, RangeBounds};
 use embedded_storage::nor_flash::{NorFlash, NorFlashError, NorFlashErrorKind};
 use quorate::codec::{NoRoom, Sink};
 
 /// How many bytes are read or written at a time. Each is on the stack.
-const CHUNK: usize = 32;
+pub(crate) const CHUNK: usize = 32;
 /// How often a word must fail to read before it counts as torn.
 const ATTEMPTS: usize = 3;
 
@@ -18,6 +19,37 @@ pub(crate) struct Region<D> {
     pub(crate) start: u32,
     /// The length of each area.
     pub(crate) length: u32,
+}
+
+/// Checks the range, and divides it into two areas of whole sectors.
+pub(crate) fn region_of<D: NorFlash>(
+    device: D,
+    range: impl RangeBounds<u32>,
+) -> Result<Region<D>, Error<D::Error>> {
+    let capacity = u32::try_from(device.capacity()).unwrap_or(u32::MAX);
+    let sector = D::ERASE_SIZE as u32;
+    let start = match range.start_bound() {
+        Bound::Included(start) => *start,
+        Bound::Excluded(before) => before.saturating_add(1),
+        Bound::Unbounded => 0,
+    };
+    let end = match range.end_bound() {
+        Bound::Included(last) => last.saturating_add(1),
+        Bound::Excluded(end) => *end,
+        Bound::Unbounded => capacity,
+    };
+    if start > end || end > capacity || !start.is_multiple_of(sector) || !end.is_multiple_of(sector)
+    {
+        return Err(Error::Range { start, end, sector, capacity });
+    }
+    let given = end.saturating_sub(start);
+    let sectors = given.checked_div(sector).unwrap_or(0) / 2;
+    // The length of a record has three bytes.
+    let length = sectors.saturating_mul(sector).min(1 << 24);
+    if length == 0 {
+        return Err(Error::TooSmall { needed: sector.saturating_mul(2), given });
+    }
+    Ok(Region { device, start, length })
 }
 
 /// A record, and where it is in its area.
@@ -49,7 +81,7 @@ pub(crate) fn measure(payload: Payload<'_>) -> Option<(u32, u32)> {
 
 impl<D: NorFlash> Region<D> {
     /// The length of a slot. Reads and writes begin and end at multiples of it.
-    const SLOT: u32 = {
+    pub(crate) const SLOT: u32 = {
         let mut slot = HEADER;
         if slot < D::WRITE_SIZE {
             slot = D::WRITE_SIZE;
@@ -85,7 +117,7 @@ impl<D: NorFlash> Region<D> {
     ///
     /// A failure that passes, or one of the whole device, must not pass for a torn word: a confirmed record would be dropped. So the
     /// read must fail again after another one has worked. A power cut leaves the start of at least one area readable.
-    fn read_if_whole(
+    pub(crate) fn read_if_whole(
         &mut self,
         area: u32,
         offset: u32,
@@ -104,7 +136,11 @@ impl<D: NorFlash> Region<D> {
     }
 
     /// Reads the front of a slot. A torn one has zeros. None if the whole slot is erased.
-    fn slot(&mut self, area: u32, offset: u32) -> Result<Option<[u8; HEADER]>, Error<D::Error>> {
+    pub(crate) fn slot(
+        &mut self,
+        area: u32,
+        offset: u32,
+    ) -> Result<Option<[u8; HEADER]>, Error<D::Error>> {
         let mut bytes = [0xff; CHUNK];
         let slot = bytes.get_mut(..Self::SLOT as usize).unwrap_or_default();
         if !self.read_if_whole(area, offset, slot)? {

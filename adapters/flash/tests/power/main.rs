@@ -2,6 +2,7 @@
 
 mod content;
 mod group;
+mod members;
 mod model;
 mod nor;
 mod wear;

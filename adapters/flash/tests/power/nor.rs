@@ -222,6 +222,12 @@ impl<const WORD: usize, const SECTOR: usize> Device<WORD, SECTOR> {
         nor.words[offset / WORD..][..bytes.len() / WORD].fill(Word::Written);
     }
 
+    /// What a processor sees that has this flash in its memory. None if reading it there could fault.
+    pub(crate) fn mapped(&self) -> Option<Vec<u8>> {
+        let nor = self.0.borrow();
+        (!nor.corrects_errors).then(|| nor.bytes.clone())
+    }
+
     pub(crate) fn steps(&self) -> u64 {
         self.0.borrow().steps
     }
