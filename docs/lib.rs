@@ -1,22 +1,22 @@
 //! The manual, as documentation tests: `cargo test -p quorate-docs` compiles and runs every Rust example.
-//! `tests/pages.sh` runs the shell examples.
+//! `tests/pages.sh` runs the shell examples. `build.rs` adds the lines that only the tests need.
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
 #[doc = include_str!("../README.md")]
 pub mod readme {}
-#[doc = include_str!("application.md")]
+#[doc = include_str!(concat!(env!("OUT_DIR"), "/application.md"))]
 pub mod application {}
-#[doc = include_str!("in-a-service.md")]
+#[doc = include_str!(concat!(env!("OUT_DIR"), "/in-a-service.md"))]
 pub mod in_a_service {}
-#[doc = include_str!("leases.md")]
+#[doc = include_str!(concat!(env!("OUT_DIR"), "/leases.md"))]
 pub mod leases {}
-#[doc = include_str!("simulator.md")]
+#[doc = include_str!(concat!(env!("OUT_DIR"), "/simulator.md"))]
 pub mod simulator {}
 #[doc = include_str!("boards.md")]
 pub mod boards {}
-#[doc = include_str!("../tests/rehearsals/library.md")]
+#[doc = include_str!(concat!(env!("OUT_DIR"), "/library.md"))]
 pub mod further_examples {}
 
 #[allow(missing_docs, reason = "the page describes it")]
