@@ -2,6 +2,10 @@
 //!
 //! It runs a node of any kind, with TLS if the file has `[tls]`, in one group with nodes of `quorate serve`. `docs/own-runtime.md`
 //! explains it.
+//!
+//! It starts one thread for each job, where `quorate-std` keeps its threads. It does not call `Server::extend` before a job that
+//! `may_grow`, which lets more writes share an fsync. It has no handler for signals and no HTTP port. It cannot join a running group:
+//! use `quorate serve --join` for the node's first start.
 
 use mio::net::{TcpListener, TcpStream};
 use mio::{Events, Interest, Poll, Token, Waker};

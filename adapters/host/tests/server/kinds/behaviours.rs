@@ -28,7 +28,7 @@ fn refuses(mut nodes: Nodes, command: Command, words: &str) -> Cell {
     let cell = match nodes.submit(command) {
         Some(Body::Rejected(why)) if why.contains(words) => YES,
         None => Because("without an answer", "Members drop the request"),
-        Some(Body::Done(_)) => Because("only above rules 6", "begins with rules 6"),
+        Some(Body::Done(_)) => Because("none needs one", "begins with a feature version"),
         other => panic!("{other:?}"),
     };
     assert!(matches!(nodes.submit(add(1)), Some(Body::Done(_))), "the group goes on");

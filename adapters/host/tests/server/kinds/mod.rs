@@ -10,7 +10,7 @@ const PAGE: &str = include_str!("../../../../../docs/kinds.md");
 const COLUMNS: [(&str, Kind); 5] = [
     ("[Raft]", Kind::Raft),
     ("[hybrid]", Kind::Hybrid),
-    ("[Byzantine]", Kind::Byzantine),
+    ("[PBFT]", Kind::Byzantine),
     ("[cluster]", Kind::Cluster),
     ("[hybrid cluster]", Kind::HybridCluster),
 ];
@@ -20,14 +20,14 @@ type Behaviour = fn(Kind) -> Cell;
 /// Each with the beginning of its row.
 const ROWS: [(&str, Behaviour); 10] = [
     ("refuses a client's raise", behaviours::reserved_commands),
-    ("refuses a command that needs newer rules", behaviours::too_new_commands),
+    ("refuses a command that needs a newer feature version", behaviours::too_new_commands),
     ("linearizable reads", behaviours::linearizable_reads),
     ("[reads by lease]", behaviours::reads_by_lease),
     ("[leadership is handed over]", behaviours::transfer),
     ("[backups]", behaviours::backups),
     ("[not ready]", behaviours::readiness),
     ("[metrics]", behaviours::metrics),
-    ("metrics of the disk's syncs", behaviours::metrics_of_syncs),
+    ("metrics of fsyncs", behaviours::metrics_of_syncs),
     ("changes [without a quorum]", behaviours::changes_without_quorum),
 ];
 
