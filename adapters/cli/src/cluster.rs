@@ -61,7 +61,7 @@ pub(crate) enum ClusterCommand {
         #[command(flatten)]
         signed: Signed,
     },
-    /// Show the nodes that the directory lists, how many replicas each has, and in how many groups it is said to lie. The key of any
+    /// Show the nodes that the directory group lists, how many replicas each has, and in how many groups it is accused. The key of any
     /// client is enough.
     Show {
         #[command(flatten)]

@@ -91,7 +91,7 @@ pub(crate) enum Command {
     /// Add, remove and replace nodes, with the same words for every kind of group and cluster.
     #[command(subcommand, arg_required_else_help = false)]
     Node(crate::node::NodeCommand),
-    /// Remove a node from its group, and wait until it has left; its process then ends by itself.
+    /// Remove a node from its group, and wait until it has left; its process then exits by itself.
     Leave {
         /// The node's id, as in its configuration file.
         #[arg(value_parser = number)]
@@ -119,7 +119,7 @@ pub(crate) enum Command {
     /// Register a node that lost its data as a new member in place of the old one; afterwards start it
     /// with `quorate serve`.
     Replace {
-        /// The node's configuration file, in TOML; the node's data folder must be empty or missing.
+        /// The node's configuration file, in TOML; the node's data directory must be empty or missing.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
         /// Other nodes of the group, as HOST:PORT, separated by commas.
@@ -132,26 +132,26 @@ pub(crate) enum Command {
     /// Save the state of a running group in one file.
     Backup {
         /// The file, a named pipe or a device; - for standard output. An older file of this name is replaced. With --group 0, a
-        /// folder such as backups/, which gets a file for each group of the cluster.
+        /// directory such as backups/, which gets a file for each group of the cluster.
         file: PathBuf,
         #[command(flatten)]
         group: Group,
-        /// Where nodes may lie, use this instead of --nodes: the configuration file of any node. The backup then has signatures.
+        /// Where nodes may be Byzantine, use this instead of --nodes: the configuration file of any node. The backup then has signatures.
         #[arg(long, value_name = "FILE", requires = "key", conflicts_with = "nodes")]
         council: Option<PathBuf>,
         /// With --council: the private key file of a client, made by `quorate council key`.
         #[arg(long, value_name = "FILE", requires = "council")]
         key: Option<PathBuf>,
     },
-    /// Begin a new group from a backup, on one node with an empty data folder; other nodes join it afterwards.
+    /// Begin a new group from a backup, on one node with an empty data directory; other nodes join it afterwards.
     Restore {
         /// The file that `quorate backup` has written, of at most 1 GiB, or a pipe; - for standard input. For a node with
-        /// [groups], also a folder with files named *.backup.
+        /// [groups], also a directory with files named *.backup.
         file: PathBuf,
         /// The configuration file of the node.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
-        /// For a node with [groups]: let the groups begin empty of which the folder has no backup.
+        /// For a node with [groups]: let the groups begin empty of which the directory has no backup.
         #[arg(long)]
         accept_missing: bool,
         #[command(flatten)]
@@ -175,7 +175,7 @@ pub(crate) enum Command {
     /// Create, remove and list groups on nodes that have many.
     #[command(subcommand, arg_required_else_help = false)]
     Group(crate::groups::GroupCommand),
-    /// Add and remove the nodes of a cluster whose nodes may lie, and move its replicas.
+    /// Add and remove the nodes of a cluster whose nodes may be Byzantine, and move its replicas.
     #[command(subcommand, arg_required_else_help = false)]
     Cluster(crate::cluster::ClusterCommand),
     /// Show the role, term and log positions of each member. One address is enough.
@@ -199,8 +199,9 @@ pub(crate) enum Command {
     Init(crate::init::Options),
     /// Make the certificates with which the members and clients of a group find and trust each other over TLS.
     Keys {
-        /// The folder for the files. If it has authority.pem and authority.key, also of your own making, that authority signs the
+        /// The directory for the files. If it has authority.pem and authority.key, also of your own making, that CA signs the
         /// new certificates; otherwise it gets one. Each of the two has at most 1 MiB.
+        #[arg(value_name = "DIR")]
         folder: PathBuf,
         /// Make a certificate for each of these nodes, by their ids.
         #[arg(long, value_name = "1,2,3", value_delimiter = ',', value_parser = number)]
@@ -218,7 +219,7 @@ pub(crate) enum Command {
         /// their groups.
         #[arg(long = "group", value_name = "N", default_value = "1", value_parser = number)]
         number: u64,
-        /// How long the certificates are valid, unless their authority ends before.
+        /// How long the certificates are valid, unless their CA expires before.
         #[arg(long, value_name = "N", default_value = "3650", value_parser = value_parser!(u32).range(1..=36_500))]
         days: u32,
     },
@@ -239,7 +240,7 @@ pub(crate) enum Command {
     },
     /// Print the manual page of `quorate` or of one of its commands: quorate man lease acquire | man -l -
     Man {
-        /// The command [default: the program itself].
+        /// The command [default: `quorate` itself].
         #[arg(value_name = "COMMAND")]
         command: Vec<String>,
     },
@@ -249,10 +250,10 @@ pub(crate) enum Command {
     /// Kill the processes of a group on this machine at random moments, and check what its clients have seen.
     #[cfg(feature = "demos")]
     Torture(Torture),
-    /// Run a member of a Byzantine group (PBFT), which works although some members lie.
+    /// Run a member of a PBFT group, which tolerates Byzantine members.
     #[command(subcommand, arg_required_else_help = false)]
     Council(crate::council::Council),
-    /// Check the proof that a member of a Byzantine group lies.
+    /// Check the proof that a member is Byzantine.
     #[command(subcommand, arg_required_else_help = false)]
     Evidence(crate::council::evidence::Evidence),
     /// Test groups in a simulator that injects faults, and replay recorded nodes.

@@ -22,7 +22,7 @@ pub(crate) struct Nodes {
     /// How long to wait for an answer, such as 500ms, 10s or 2m.
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration)]
     pub(crate) timeout: Duration,
-    /// Reach the nodes over TLS: a PEM file with your certificate for group 0 and its key, made by `quorate keys`. The authority's
+    /// Reach the nodes over TLS: a PEM file with your certificate for group 0 and its key, made by `quorate keys`. The CA's
     /// certificate is `authority.pem` beside it [default: no TLS].
     #[arg(long, value_name = "FILE", value_parser = identity)]
     pub(crate) identity: Option<Identity>,
@@ -37,7 +37,7 @@ impl From<crate::arguments::Group> for Nodes {
 /// The options for a cluster whose nodes may lie.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct AsOperator {
-    /// Where nodes may lie, use this instead of --nodes: the configuration file of any node.
+    /// Where nodes may be Byzantine, use this instead of --nodes: the configuration file of any node.
     #[arg(long, value_name = "FILE", requires = "key")]
     config: Option<PathBuf>,
     /// With --config: the private key file of the operator, made by `quorate council key`.

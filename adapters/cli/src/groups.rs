@@ -34,7 +34,7 @@ pub(crate) enum GroupCommand {
         #[command(flatten)]
         operator: AsOperator,
     },
-    /// Replace a node that has lost its data. Start it with an empty data folder; it gets everything from the others.
+    /// Replace a node that has lost its data. Start it with an empty data directory; it gets everything from the others.
     Replace {
         /// The node's id, as in the configuration files.
         node: u64,

@@ -25,7 +25,8 @@ const SIGNING_KEYS: [(&str, &str); 2] = [
 
 #[derive(Args, Debug)]
 pub(crate) struct Options {
-    /// The folder for the files [default: the current one].
+    /// The directory for the files [default: the current one].
+    #[arg(value_name = "DIR")]
     folder: Option<PathBuf>,
     /// How many nodes the group has [default: 3, or 4 with --tolerates byzantine].
     #[arg(long, value_name = "N")]
@@ -55,7 +56,7 @@ pub(crate) struct Options {
 enum Tolerates {
     /// Nodes that stop.
     Crash,
-    /// Also nodes that lie. Each node has a second port, 100 above its first.
+    /// Also Byzantine nodes. Each node has a second port, 100 above its first.
     Byzantine,
 }
 

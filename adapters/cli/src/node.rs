@@ -42,8 +42,8 @@ pub(crate) enum NodeCommand {
         /// The id of the node that leaves. It need not run.
         #[arg(value_name = "OLD", value_parser = number)]
         old: u64,
-        /// The id of the new node. Without it, the node keeps its id, and you start it afterwards with an empty data folder; that is
-        /// not possible where nodes may lie.
+        /// The id of the new node. Without it, the node keeps its id, and you start it afterwards with an empty data directory; that is
+        /// not possible where nodes may be Byzantine.
         #[arg(value_name = "NEW", value_parser = number)]
         new: Option<u64>,
         #[command(flatten)]
@@ -56,7 +56,7 @@ pub(crate) struct Options {
     /// The configuration file of the new node, or of any other node if there is none.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Where nodes may lie: the private key file of the operator.
+    /// Where nodes may be Byzantine: the private key file of the operator.
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
     /// Elsewhere: the nodes to ask, as HOST:PORT, separated by commas [default: those in the file].

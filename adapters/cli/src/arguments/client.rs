@@ -20,7 +20,7 @@ pub(crate) struct Group {
     /// How long to wait for an answer, such as 500ms, 10s or 2m.
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration)]
     pub(crate) timeout: Duration,
-    /// Reach the nodes over TLS: a PEM file with your certificate and its key, made by `quorate keys`. The authority's certificate
+    /// Reach the nodes over TLS: a PEM file with your certificate and its key, made by `quorate keys`. The CA's certificate
     /// is `authority.pem` beside it [default: no TLS].
     #[arg(long, value_name = "FILE", value_parser = identity)]
     pub(crate) identity: Option<Identity>,
@@ -43,7 +43,7 @@ pub(crate) struct LeaseGroup {
     /// The group's id, as in its nodes' configuration files. With --council, only a cluster needs it.
     #[arg(long = "group", value_name = "N", default_value = "1", value_parser = number)]
     pub(crate) number: u64,
-    /// Use a Byzantine group instead of --nodes: the configuration file of any of its members. In a group with
+    /// Use a PBFT group instead of --nodes: the configuration file of any of its members. In a group with
     /// `tolerates = "byzantine"`, PBFT then orders the command or the read, and the members sign the answer; with --nodes, Raft does.
     #[arg(long, value_name = "FILE", requires = "key", conflicts_with = "nodes")]
     pub(crate) council: Option<PathBuf>,
@@ -53,7 +53,7 @@ pub(crate) struct LeaseGroup {
     /// How long to wait for an answer, such as 500ms, 10s or 2m.
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration)]
     pub(crate) timeout: Duration,
-    /// Reach the nodes over TLS: a PEM file with your certificate and its key, made by `quorate keys`. The authority's certificate
+    /// Reach the nodes over TLS: a PEM file with your certificate and its key, made by `quorate keys`. The CA's certificate
     /// is `authority.pem` beside it [default: no TLS].
     #[arg(long, value_name = "FILE", value_parser = identity)]
     pub(crate) identity: Option<Identity>,

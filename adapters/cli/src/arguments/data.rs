@@ -77,7 +77,7 @@ pub(crate) enum Data {
         #[command(flatten)]
         options: DataOptions,
     },
-    /// Set how large the data of the group may become. `quorate status` must show rules 3 or higher.
+    /// Set how large the data of the group may become. A group with an old feature version refuses.
     Limit {
         /// The size, at most 32MiB: a number of bytes, or one with KiB or MiB.
         #[arg(value_name = "SIZE", value_parser = size)]

@@ -134,7 +134,7 @@ pub(crate) enum Lease {
         #[arg(long)]
         json: bool,
     },
-    /// Move a lease to another holder, in a group that tolerates lying members. The present holder must have
+    /// Move a lease to another holder, in a group that tolerates Byzantine members. The present holder must have
     /// stopped using it. If the key is another client's, the lease moves when it has run out.
     Migrate {
         /// The name of the lease.

@@ -8,12 +8,12 @@ use std::path::PathBuf;
 /// When a node agrees to raise the rules number of its group.
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct RulesOption {
-    /// Keep the group's rules number, so that every node can return to the older program [default: raise it once all members
-    /// know newer rules].
+    /// Keep the group's feature version, so that every node can return to the older binary [default: raise it once all members
+    /// know a newer one].
     #[arg(long)]
     keep_rules: bool,
-    /// Raise the rules number once a quorum knows newer rules, although other members are silent. Where members may lie, more
-    /// nodes need this flag than may lie.
+    /// Raise the feature version once a quorum knows a newer one, although other members are silent. Where f may be Byzantine, set
+    /// this on f + 1 nodes.
     #[arg(long, conflicts_with = "keep_rules")]
     force_rules: bool,
 }
@@ -31,8 +31,8 @@ impl RulesOption {
 /// The operator's word about a data folder that is a copy.
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct CopyOption {
-    /// Use a data folder that was copied or put back as files, because the node has not run since the copy was made; give it for one
-    /// start [default: wait until every other member has accepted the node; refuse if members may lie].
+    /// Use a data directory that was copied or put back as files, because the node has not run since the copy was made; give it for one
+    /// start [default: wait until every other member has accepted the node; refuse if members may be Byzantine].
     #[arg(long)]
     pub(crate) accept_copy: bool,
 }
@@ -43,8 +43,8 @@ pub(crate) struct Recovery {
     /// Only show what the node has, to compare several that are left; this changes no byte.
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// For a node with [groups]: only write a backup of each group into this folder, unless that has a later one.
-    #[arg(long, value_name = "FOLDER", conflicts_with = "dry_run")]
+    /// For a node with [groups]: only write a backup of each group into this directory, unless that has a later one.
+    #[arg(long, value_name = "DIR", conflicts_with = "dry_run")]
     pub(crate) into: Option<PathBuf>,
     /// For a node with [groups]: let the groups begin empty of which the node has nothing.
     #[arg(long, conflicts_with_all = ["dry_run", "into"])]
@@ -81,7 +81,7 @@ impl Runtime {
 /// The options of a restore where nodes may lie. It runs on every founder.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Signatures {
-    /// Where nodes may lie: the configuration file of a former node, whose keys must prove the backup. Restore every founder then.
+    /// Where nodes may be Byzantine: the configuration file of a former node, whose keys must prove the backup. Restore every founder then.
     #[arg(long, value_name = "FILE")]
     pub(crate) trust: Option<PathBuf>,
     /// With --trust, on each founder but the first: the position that the first has printed.

@@ -9,9 +9,9 @@ pub(crate) struct Torture {
     /// The kind of nodes.
     #[arg(long, value_enum, default_value_t = Kind::Raft)]
     pub(crate) kind: Kind,
-    /// Write what the clients have seen into this folder, also if the run fails: a file for about every 100 kills, which `quorate
-    /// sim check-history` reads [default: only a history that is not linearizable, into the temporary folder].
-    #[arg(long, value_name = "FOLDER")]
+    /// Write what the clients have seen into this directory, also if the run fails: a file for about every 100 kills, which `quorate
+    /// sim check-history` reads [default: only a history that is not linearizable, into the temporary directory].
+    #[arg(long, value_name = "DIR")]
     pub(crate) histories: Option<PathBuf>,
     /// How many times to kill.
     #[arg(long, value_name = "N", default_value = "100", value_parser = count)]

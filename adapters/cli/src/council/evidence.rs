@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 
 #[derive(Subcommand, Debug)]
 pub(crate) enum Evidence {
-    /// Check whether an evidence file proves that a member lies. The exit code is 0 if it does, 1 if it proves nothing, and
+    /// Check whether an evidence file proves that a member is Byzantine. The exit code is 0 if it does, 1 if it proves nothing, and
     /// 2 if a file cannot be read.
     Check {
-        /// The file, from the folder `evidence` in the data folder of a member.
+        /// The file, from the directory `evidence` in the data directory of a member.
         file: PathBuf,
         /// A file with the public keys of the members: the configuration file of any member, or the part that all of them
         /// have in common.

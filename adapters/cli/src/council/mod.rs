@@ -40,7 +40,7 @@ pub(crate) type State = Beside<Custody>;
 
 #[derive(Subcommand, Debug)]
 pub(crate) enum Council {
-    /// Run a member of a Byzantine group that keeps leases, until it gets SIGTERM or SIGINT.
+    /// Run a member of a PBFT group that keeps leases, until it gets SIGTERM or SIGINT.
     Serve {
         /// The member's configuration file, in TOML.
         #[arg(long, value_name = "FILE")]
@@ -64,7 +64,7 @@ pub(crate) enum Council {
         #[arg(long, value_name = "N", hide = true)]
         lie_after: Option<u32>,
     },
-    /// Show what each member says about itself: its view, its log, and whom it has proved to lie. The exit codes are those of
+    /// Show what each member says about itself: its view, its log, and whom it has proved Byzantine. The exit codes are those of
     /// `quorate status`: 4 if no view has begun for a quorum.
     #[command(after_help = status::COLUMNS)]
     Status {
@@ -109,7 +109,7 @@ pub(crate) enum Council {
     Client(clients::Change),
     /// Print the public key of a private key file, and create the file if it is missing.
     Key {
-        /// The private key file: `key` in a member's data folder, or a file of your choice for a client.
+        /// The private key file: `key` in a member's data directory, or a file of your choice for a client.
         file: PathBuf,
     },
 }

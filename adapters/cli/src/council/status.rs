@@ -134,7 +134,7 @@ Columns:
   STABLE           the last checkpoint of which a quorum has signed the same state
   LAG              how many committed positions the member has not executed yet
   WAITING          the requests that wait to be executed
-  ACCUSES          the members that it has proved to lie; the evidence is in its data folder";
+  ACCUSES          the members that it has proved Byzantine; the evidence is in its data directory";
 
 /// The table, and what it means for the group.
 fn lines(rows: &[Row], view: Option<(u64, u64)>, names: &Names) -> Vec<String> {

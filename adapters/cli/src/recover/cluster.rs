@@ -84,7 +84,7 @@ pub(super) fn recover(
     match named(remains.missing()) {
         Some(missing) if begins && !accept_missing => {
             return Err(Failure::Refused(format!(
-                "the node has nothing of {missing}; run `quorate recover --into FOLDER` on each node that is left, and give that folder to \
+                "the node has nothing of {missing}; run `quorate recover --into DIR` on each node that is left, and give that folder to \
                  `quorate restore`, {OR_EMPTY}"
             )));
         }

@@ -21,7 +21,7 @@ pub(crate) enum Sim {
     /// Run failure detectors and gossip with injected faults, then check that they find exactly the dead
     /// nodes.
     Sense(sense::Sense),
-    /// Run a Byzantine group of four in which one member runs twice, under every schedule of partitions.
+    /// Run a PBFT group of four in which one member runs twice, under every schedule of partitions.
     Twins(twins::Twins),
     /// Test the simulator: build known bugs into a copy of the sources, and check that it finds them.
     Planted(planted::Planted),

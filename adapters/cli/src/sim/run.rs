@@ -29,8 +29,8 @@ pub(crate) struct Run {
     /// How many seeds to run at the same time, 1 to 64 [default: the number of processors].
     #[arg(long, value_name = "N")]
     pub(super) jobs: Option<usize>,
-    /// The folder for the event log and the diagram of a failing run.
-    #[arg(long, value_name = "FOLDER", default_value = "sim-failures")]
+    /// The directory for the event log and the diagram of a failing run.
+    #[arg(long, value_name = "DIR", default_value = "sim-failures")]
     pub(super) out: std::path::PathBuf,
     /// Report a failing run as it is, without a search for a shorter run that fails too.
     #[arg(long)]
@@ -48,7 +48,7 @@ pub(crate) struct Run {
     /// Print every event of the runs; useful with a single seed.
     #[arg(long)]
     pub(super) story: bool,
-    /// With --machine pbft, council, group or member: how many members lie [default: up to as many as the group tolerates].
+    /// With --machine pbft, council, group or member: how many members are Byzantine [default: up to as many as the group tolerates].
     #[arg(long, value_name = "N")]
     pub(super) liars: Option<usize>,
     /// With --machine group: how many members the group begins with, 4 to 10 [default: each seed chooses 4 to 7].
@@ -71,17 +71,17 @@ pub(super) enum Machine {
     Raft,
     /// Raft with a state machine, leases and clients.
     Replica,
-    /// Byzantine groups, some of whose members lie.
+    /// PBFT groups, some of whose members are Byzantine.
     Pbft,
-    /// Byzantine groups with real signatures, disks and clients.
+    /// PBFT groups with real signatures, disks and clients.
     Council,
     /// Whole nodes as `quorate serve` runs them, and the mistakes of operators.
     Node,
-    /// Groups that order normal commands by Raft and critical ones by PBFT, with members that lie.
+    /// Groups that order normal commands by Raft and critical ones by PBFT, with Byzantine members.
     Group,
     /// Groups whose members take changes without a quorum, and merge them afterwards.
     Partition,
-    /// Whole members of the core over bytes, in all their modes, with members that lie.
+    /// Whole members of the core over bytes, in all their modes, with Byzantine members.
     Member,
 }
 

@@ -1,4 +1,4 @@
-//! `quorate sim twins`: runs a Byzantine group in which one member runs twice, under every schedule of
+//! `quorate sim twins`: runs a PBFT group in which one member runs twice, under every schedule of
 //! partitions. The two copies contradict each other as soon as they receive different messages.
 
 use crate::output::show;

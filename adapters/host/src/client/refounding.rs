@@ -154,7 +154,7 @@ impl Command<'_> {
             running.iter().filter(|it| it.1.last.index > Index::ZERO).max_by_key(|it| it.1.last);
         let founder = newest.map(|it| &it.0.address).or_else(|| self.backup.and(Some(&leader)));
         let founder = founder.ok_or_else(|| Halt::Refused(format!(
-            "no node that runs has a state of group {group}; use `quorate group restore` with a backup, which `quorate recover --into FOLDER` \
+            "no node that runs has a state of group {group}; use `quorate group restore` with a backup, which `quorate recover --into DIR` \
              can make of a stopped node's data"
         )))?;
         self.number = self.number.wrapping_add(1);
