@@ -19,6 +19,15 @@ pub enum Accusation<P = super::Signature> {
     NewViews(Signed<Begun, P>, Signed<Begun, P>),
 }
 
+/// Calls `each` with both statements of an accusation and their signatures, until it fails.
+pub fn try_each_statement<P: Clone, E>(
+    accusation: &Accusation<P>,
+    names: &impl Name,
+    each: impl FnMut(&Statement<'_>, &P) -> Result<(), E>,
+) -> Result<(), E> {
+    accusation.try_each(names, each)
+}
+
 impl<P: Clone> Accusation<P> {
     /// The accused member.
     #[must_use]
@@ -51,8 +60,7 @@ impl<P: Clone> Accusation<P> {
     }
 
     /// Calls `each` with both statements and their signatures, until it fails.
-    #[doc(hidden)]
-    pub fn try_each<E>(
+    pub(crate) fn try_each<E>(
         &self,
         names: &impl Name,
         mut each: impl FnMut(&Statement<'_>, &P) -> Result<(), E>,

@@ -18,10 +18,21 @@ impl<T> Deref for Checked<T> {
     }
 }
 
+/// Lets the verifier of our servers make a [`Checked`]. They export the type without this trait, so their users cannot.
+pub trait Attest<T> {
+    /// The caller has checked the signatures.
+    fn attest(message: T) -> Self;
+}
+
+impl<T> Attest<T> for Checked<T> {
+    fn attest(message: T) -> Self {
+        Self(message)
+    }
+}
+
 impl<T> Checked<T> {
     /// The caller has checked the signatures.
-    #[doc(hidden)]
-    pub const fn attest(message: T) -> Self {
+    pub(crate) const fn attest(message: T) -> Self {
         Self(message)
     }
 

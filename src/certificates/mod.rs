@@ -16,8 +16,8 @@ mod signed;
 mod vault;
 mod verify;
 
-pub use accusation::Accusation;
-pub use checked::{Checked, Rejected};
+pub use accusation::{Accusation, try_each_statement};
+pub use checked::{Attest, Checked, Rejected};
 pub use sign::{Name, Sign};
 pub use signature::{Path, Plain, Signature};
 pub use signed::{

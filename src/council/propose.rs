@@ -55,9 +55,8 @@ impl<S: StateMachine> Council<S> {
     }
 
     /// Whether a request of this client waits, and this member has not proposed it in the present view.
-    #[doc(hidden)]
     #[must_use]
-    pub fn is_to_propose(&self, client: ClientId) -> bool {
+    pub(crate) fn is_to_propose(&self, client: ClientId) -> bool {
         self.pool.get(client).is_some_and(|it| it.proposed != Some(self.pbft.view()))
     }
 

@@ -183,7 +183,6 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     /// Sets whether a leader [defers commits](crate::replica::Replica::deferring_commits).
-    #[doc(hidden)]
     pub const fn defer_commits(&mut self, defers: bool) {
         self.replica.defer_commits(defers);
     }

@@ -216,7 +216,6 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
 
     /// Whether this is the number of a member's wish or report for an epoch that has ended. With rules 7 a host may
     /// [drop](crate::council::Council::drop_request) such a request if all hosts of the group do, which saves it a position.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_outdated(&self, client: ClientId, sequence: u64) -> bool {
         self.rules >= RulesNumber::SEVENTH

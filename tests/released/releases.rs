@@ -7,6 +7,7 @@
 
 mod a20b3d8f;
 mod a5e9f02;
+mod unlisted;
 
 mod shared {
     pub mod asking;

@@ -15,7 +15,7 @@ use crate::verdict::{Failure, Verdict};
 use leading::{Claim, Leading};
 use others::Others;
 use quorate::id::GroupId;
-use quorate_host::__private::Census;
+use quorate_host::__private::{CENSUS, Census};
 use quorate_host::wire::diagnostics;
 use quorate_host::wire::protocol::Status;
 use quorate_std::client::Failure as NoStatus;
@@ -158,8 +158,7 @@ fn ask(group: &Group, nodes: &[String]) -> Vec<Row> {
         let identity = described.and_then(|it| it.identity).map(|it| format!("{it:016x}"));
         // A cluster may lack the group that was asked for.
         let runs = matches!(status, Ok(_) | Err(NoStatus::Refused(_)));
-        let census =
-            runs.then(|| asker.answer(address, number, group.timeout, diagnostics::CENSUS));
+        let census = runs.then(|| asker.answer(address, number, group.timeout, CENSUS));
         Row {
             census: census.and_then(|it| Census::read(&it.ok()??)),
             address: address.clone(),

@@ -123,12 +123,17 @@ pub mod wire;
 pub mod __private {
     pub use crate::client::group::directory::changed_in;
     pub use crate::client::health::{Probe, Target, figures_in, member_ready, member_status};
+    pub use crate::client::members::known::FETCH;
     pub use crate::client::members::program::{
         WAITING, asked_in, file_lacks, forced, hear, ids, replacing, suits,
     };
     pub use crate::client::multiplex::{Multiplexer, Pending, Sharing};
+    pub use crate::client::plumbing::{
+        AdminRequestExt, AskingExt, CallerExt, ProcedureExt, RouterExt, SignedRequestExt,
+    };
     pub use crate::client::refounding::{Exchange, Refounded, refound};
     pub use crate::client::signed::batch::Batch;
+    pub use crate::client::tracker::{Answers, Progress, Tracker};
     pub use crate::client::waiting::{COMMANDS, CommandWindow, time_left};
     pub use crate::config::kind::outline;
     pub use crate::disk::access::create_like;
@@ -140,9 +145,10 @@ pub mod __private {
     pub use crate::service::canonical::Canonical;
     pub use crate::signing::signer::sign_under_one_root;
     pub use crate::storage::unmerged::on_platform::merge_commands;
-    pub use crate::wire::census::{Census, Condition, GroupHealth, Presence};
-    pub use crate::wire::connect::{LONGEST_STEP, LOOKING, Lookup, Race, backoff, link_patience};
-    pub use crate::wire::socket::widen_backlog;
+    pub use crate::wire::census::{CENSUS, Census, Condition, GroupHealth, Presence};
+    pub use crate::wire::connect::{
+        LONGEST_STEP, LOOKING, Lookup, Race, backoff, link_patience, widen_backlog,
+    };
 
     /// Backups, restores and recoveries of every kind of node.
     pub mod recovery {

@@ -18,7 +18,6 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
     }
 
     /// The charter of a new group that counts its [generations](Self::generation) from this one, because a lost group has used the earlier ones.
-    #[doc(hidden)]
     #[must_use]
     pub fn in_generation(self, generation: u32) -> Self {
         Self { generation, ..self }

@@ -32,7 +32,8 @@ impl Exchange for Connections {
         frame: Vec<u8>,
         is_patient: bool,
     ) -> Result<ReplyBody<(), ()>, session::Failure> {
-        self.asker.exchange(address, DIRECTORY, if is_patient { self.timeout } else { ONE }, frame)
+        let timeout = if is_patient { self.timeout } else { ONE };
+        quorate_std::__private::exchange(&self.asker, address, DIRECTORY, timeout, frame)
     }
 
     fn pause(&mut self) -> Result<(), Duration> {

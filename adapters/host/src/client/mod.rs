@@ -16,9 +16,11 @@ pub mod lease;
 pub mod links;
 pub mod members;
 pub(crate) mod multiplex;
+pub(crate) mod plumbing;
 pub(crate) mod refounding;
 pub mod session;
 pub mod signed;
+pub(crate) mod tracker;
 pub(crate) mod waiting;
 
 pub use health::Metrics;

@@ -2,13 +2,16 @@
 //!
 //! Every node knows where all groups are placed, so it also names a group whose replicas are all down.
 //!
-//! The answer to [`CENSUS`](super::diagnostics::CENSUS) begins with the line `crash|liars ME NODE...`. Each further line has a group,
+//! The answer to [`CENSUS`] begins with the line `crash|liars ME NODE...`. Each further line has a group,
 //! and for each replica the position of its node in that list with one letter: `7 0L1r4d`.
 
 use crate::sorted::SortedMap;
 use quorate::quorum::{correct, majority};
 use serde::Serialize;
 use std::fmt::{self, Display, Write as _};
+
+/// The number of the request for a census.
+pub const CENSUS: u64 = super::diagnostics::CENSUS;
 
 /// How many ranges of groups a line names, and how many lines a [summary](Census::complaints) has.
 const RANGES: usize = 12;

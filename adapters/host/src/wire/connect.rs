@@ -193,3 +193,9 @@ impl Lookup {
         self.passed_over = self.passed_over.wrapping_add(1);
     }
 }
+
+/// Lets all clients connect at once, as after a restart. Beyond the usual backlog of 128, each would wait a second for TCP to try again.
+pub fn widen_backlog(listener: &impl std::os::fd::AsFd) {
+    // If this fails, the socket goes on with the backlog that it has.
+    let _ = socket2::SockRef::from(listener).listen(1_024);
+}

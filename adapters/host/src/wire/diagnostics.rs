@@ -49,14 +49,13 @@ pub const UNUSED: u64 = u64::MAX - 1_003;
 pub(crate) const WAITING: u64 = u64::MAX - 1_004;
 
 /// The number of the request for the groups that a cluster has removed. The answer has a word `FIRST-LAST` for each range.
-pub const REMOVED: u64 = u64::MAX - 1_005;
+pub(crate) const REMOVED: u64 = u64::MAX - 1_005;
 
 /// Between the nodes of a hybrid cluster: asks how often each group was restored, and whether clients were changed.
 pub(crate) const LIVES: u64 = u64::MAX - 1_006;
 
 /// The number of the request for the health of all groups of a cluster. A node answers it under the number of any group.
-#[doc(hidden)]
-pub const CENSUS: u64 = u64::MAX - 1_050;
+pub(crate) const CENSUS: u64 = u64::MAX - 1_050;
 
 /// The number of the request whether the node is ready. [`Readiness::read`](crate::observer::health::Readiness::read) reads the answer.
 pub const READY: u64 = u64::MAX - 1_100;

@@ -23,9 +23,3 @@ where
     #[cfg(any(target_os = "linux", target_os = "android"))]
     let _ = stream.set_tcp_user_timeout(Some(SILENCE));
 }
-
-/// Lets all clients connect at once, as after a restart. Beyond the usual backlog of 128, each would wait a second for TCP to try again.
-pub fn widen_backlog(listener: &impl std::os::fd::AsFd) {
-    // If this fails, the socket goes on with the backlog that it has.
-    let _ = SockRef::from(listener).listen(1_024);
-}

@@ -2,8 +2,8 @@
 
 use crate::harness::{Of, Placed, World};
 use crate::hybrid_cluster::rig::{ANN, Rig, group};
-use quorate_host::__private::{Census, Condition};
-use quorate_host::wire::diagnostics::{CENSUS, FIGURES, READY};
+use quorate_host::__private::{CENSUS, Census, Condition};
+use quorate_host::wire::diagnostics::{FIGURES, READY};
 
 fn plain(groups: u64) -> World {
     let mut world = World::running(Of::Placed(Placed::of(7)));

@@ -1,8 +1,8 @@
 //! `/readyz` beside a node that has no leases, and beside one that cannot reach its leader.
 
-use quorate_host::__private::{Probe, Target};
+use quorate_host::__private::{CENSUS, Probe, Target};
 use quorate_host::client::session::KnownGroup;
-use quorate_host::wire::diagnostics::{CENSUS, READY, request_under};
+use quorate_host::wire::diagnostics::{READY, request_under};
 use quorate_host::wire::protocol::{Ask, Member, ReplyBody, Status};
 use quorate_http::{Gateway, serve};
 use quorate_tokio::{

@@ -3,6 +3,7 @@
 use crate::client::connect::{Steps, tcp};
 use crate::client::{Failure, download, exchange, inquire};
 use quorate::id::{GroupId, NodeId, Slot};
+use quorate_host::__private::AdminRequestExt as _;
 use quorate_host::client::admin::{self, AdminRequest, Next, left_in, members_in};
 use quorate_host::client::backup::Download;
 use quorate_host::client::join::{Joining, NotJoined};
@@ -34,13 +35,11 @@ impl Asker {
     }
 
     /// Lets the timeout of a question count for each of its steps, and gives all of them together this time, if it is longer.
-    #[doc(hidden)]
     #[must_use]
     pub const fn patient(mut self, longest: Duration) -> Self {
         self.longest = longest;
         self
     }
-
     fn ask(
         &self,
         address: &str,
@@ -110,21 +109,6 @@ impl Asker {
     ) -> Result<Option<String>, Failure> {
         let request = diagnostics::request_under(number, group);
         self.ask(address, group, timeout, request).map(diagnostics::named_in)
-    }
-
-    /// Sends the frame of a request to one node.
-    ///
-    /// # Errors
-    /// [`Failure`].
-    #[doc(hidden)]
-    pub fn exchange(
-        &self,
-        address: &str,
-        group: GroupId,
-        timeout: Duration,
-        frame: Vec<u8>,
-    ) -> Result<ReplyBody<(), ()>, Failure> {
-        self.ask(address, group, timeout, Ok(frame))
     }
 
     /// Whether something accepts connections at this address, whatever it answers.
@@ -435,4 +419,23 @@ pub fn leave(
 /// The same.
 pub fn join(joining: Joining, nodes: &[String], timeout: Duration) -> Result<Slot, NotJoined> {
     Asker::default().join(joining, nodes, timeout)
+}
+
+/// For `__private`.
+pub(crate) mod raw {
+    use super::{Asker, Duration, Failure, GroupId, ReplyBody};
+
+    /// Sends the frame of a request to one node.
+    ///
+    /// # Errors
+    /// The node does not answer.
+    pub fn exchange(
+        asker: &Asker,
+        address: &str,
+        group: GroupId,
+        timeout: Duration,
+        frame: Vec<u8>,
+    ) -> Result<ReplyBody<(), ()>, Failure> {
+        asker.ask(address, group, timeout, Ok(frame))
+    }
 }

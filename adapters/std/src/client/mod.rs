@@ -17,7 +17,7 @@ pub mod stream;
 use connect::Steps;
 use quorate::id::{GroupId, NodeId};
 use quorate::time::Span;
-use quorate_host::__private::Sharing;
+use quorate_host::__private::{AskingExt as _, Sharing};
 use quorate_host::client::backup::Download;
 use quorate_host::client::session::{
     Asking, Heard, KnownGroup, Next, ReplyOf, SaidOf, Trouble, Work, WorkOf, answer_to, welcomed,

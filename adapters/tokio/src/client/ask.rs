@@ -3,6 +3,7 @@
 use crate::client::blocking::JOBS;
 use crate::client::stream::{Connection, connect, greet};
 use quorate::id::GroupId;
+use quorate_host::__private::AdminRequestExt as _;
 use quorate_host::client::admin::{self, AdminRequest, Next};
 use quorate_host::client::join::{Joining, NotJoined};
 use quorate_host::client::session::{
@@ -35,7 +36,6 @@ impl Asker {
     }
 
     /// Lets the timeout of a question count for each of its steps, and gives all of them together this time, if it is longer.
-    #[doc(hidden)]
     #[must_use]
     pub const fn patient(mut self, longest: Duration) -> Self {
         self.longest = longest;
@@ -66,7 +66,6 @@ impl Asker {
     ///
     /// # Errors
     /// [`Failure`].
-    #[doc(hidden)]
     pub async fn members(
         &self,
         nodes: &[String],

@@ -2,7 +2,8 @@
 
 use crate::client::group::Group;
 use crate::client::stream::Connection;
-use quorate_host::client::changes::{Answers, Change, Tracker};
+use quorate_host::__private::{Answers, Tracker};
+use quorate_host::client::changes::Change;
 use quorate_host::client::session::{Failure, Heard, Trouble};
 use quorate_host::service::application::Application;
 use quorate_host::tls::Identity;

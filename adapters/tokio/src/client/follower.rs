@@ -5,6 +5,7 @@ use crate::client::council::sender::{Ended, Sender};
 use quorate::client::broadcast::Kind;
 use quorate::codec::Codec;
 use quorate::id::GroupId;
+use quorate_host::__private::FETCH;
 use quorate_host::client::members::KnownMembers;
 use quorate_host::client::session::KnownGroup;
 use quorate_host::config::hybrid::Config;
@@ -34,7 +35,7 @@ impl Follower {
     async fn answer(&self, address: &str, number: u64) -> Option<String> {
         let group = GroupId::new(self.known.config().node.group.id);
         Asker::new(self.identity.clone())
-            .patient(KnownMembers::LONGEST)
+            .patient(FETCH)
             .answer(address, group, KnownMembers::ATTEMPT, number)
             .await
     }

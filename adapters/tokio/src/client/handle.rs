@@ -6,7 +6,7 @@ use crate::client::shared::Connections;
 use quorate::id::{GroupId, NodeId};
 use quorate::lease::holder;
 use quorate::time::Span;
-use quorate_host::__private::{COMMANDS, CommandWindow, Sharing, time_left};
+use quorate_host::__private::{AskingExt as _, COMMANDS, CommandWindow, Sharing, time_left};
 use quorate_host::client::admin::{self, left_in, members_in};
 use quorate_host::client::degraded::Aged;
 use quorate_host::client::group::{self, crowded};

@@ -8,6 +8,7 @@ use crate::client::group::Group;
 use crate::node::Node;
 use quorate::client::broadcast::Kind;
 use quorate::id::NodeId;
+use quorate_host::__private::{ProcedureExt as _, RouterExt as _};
 use quorate_host::client::group::{Next, Procedure, Router, SIGNED_WITHIN};
 use quorate_host::client::members::NewMember;
 use quorate_host::client::session::Failure;

@@ -4,7 +4,7 @@
 use crate::client::shared::Connections;
 use crate::client::stream::Connection;
 use quorate::id::GroupId;
-use quorate_host::__private::Sharing;
+use quorate_host::__private::{AskingExt as _, Sharing};
 use quorate_host::client::degraded::Aged;
 use quorate_host::client::session::{
     Asking, Failure, Heard, KnownGroup, Next, ReplyOf, SaidOf, Trouble, WorkOf,

@@ -123,9 +123,8 @@ impl AdminRequest {
     }
 
     /// The time for the whole request. Within that, the host may give each step of an attempt the time of [`Next::Ask`].
-    #[doc(hidden)]
     #[must_use]
-    pub const fn timeout(&self) -> Duration {
+    pub(crate) const fn timeout(&self) -> Duration {
         self.within
     }
 

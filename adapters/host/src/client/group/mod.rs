@@ -26,6 +26,7 @@ use crate::tls::Identity;
 use crate::wire::read_lease::AMONG_LIARS;
 use quorate::id::{ClientId, GroupId};
 use quorate::time::Span;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -50,8 +51,8 @@ pub struct Router {
     client: Option<(Arc<Keys>, Arc<[ClientId]>)>,
     operator: Option<Arc<Keys>>,
     within: Option<Duration>,
-    /// Asks the handle's own node, if that is a member of a council.
-    pub(super) monitor: Option<Monitor>,
+    /// Asks the handle's own node, if that is a member of a council. It only sends a question, so a handle stays unwind safe.
+    pub(super) monitor: Option<Arc<AssertUnwindSafe<Monitor>>>,
 }
 
 /// How a runtime sends a command. It passes the response of a session to [`response`].
@@ -100,8 +101,9 @@ impl Router {
 
     /// The same, with the monitor of that node.
     #[must_use]
-    pub fn watching(self, monitor: Monitor) -> Self {
-        Self { monitor: self.contact.council.is_some().then_some(monitor), ..self }
+    pub(crate) fn watching(self, monitor: Monitor) -> Self {
+        let monitor = self.contact.council.is_some().then(|| Arc::new(AssertUnwindSafe(monitor)));
+        Self { monitor, ..self }
     }
 
     /// For a program that runs no node.
@@ -290,7 +292,7 @@ impl Router {
     ///
     /// # Errors
     /// [`Failure::Refused`] if it must be signed.
-    pub fn keyed<A: Application>(&self, command: A::Command) -> Result<Command<A>, Failure> {
+    pub(crate) fn keyed<A: Application>(&self, command: A::Command) -> Result<Command<A>, Failure> {
         match self.command::<A>(command)? {
             CommandWay::Quorum(it) | CommandWay::Anyway(it) => Ok(it),
             CommandWay::Signed(_) => refused(NO_SESSION),

@@ -2,6 +2,7 @@
 
 use super::{Router, of_call, refused};
 use crate::client::admin::{self, AdminRequest, left_in, members_in};
+use crate::client::members::known::FETCH;
 use crate::client::members::{
     FIXED_CLUSTER, FIXED_COUNCIL, KnownMembers, MemberChange, NO_LEADER, NewMember, Step,
 };
@@ -138,8 +139,8 @@ impl Router {
 impl Procedure {
     /// How long all steps of a question may take together.
     #[must_use]
-    pub fn longest(&self, elapsed: Duration) -> Duration {
-        self.within.saturating_sub(elapsed).min(KnownMembers::LONGEST)
+    pub(crate) fn longest(&self, elapsed: Duration) -> Duration {
+        self.within.saturating_sub(elapsed).min(FETCH)
     }
 
     /// What to do next, `elapsed` after the request began.

@@ -145,7 +145,7 @@ impl SignedRequest<u32> {
     ///
     /// # Errors
     /// Those of `send`.
-    pub fn certify(send: impl Fn(Self) -> Result<u32, Failure>) -> Result<u32, Failure> {
+    pub(crate) fn certify(send: impl Fn(Self) -> Result<u32, Failure>) -> Result<u32, Failure> {
         let next =
             send(Self::new(
                 Kind::Read,

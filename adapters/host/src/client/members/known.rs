@@ -14,7 +14,7 @@ use quorate::quorum;
 use std::time::Duration;
 
 /// How long one node may take for all parts of its proof. Otherwise a liar could make a round last for minutes.
-const FETCH: Duration = Duration::from_secs(5);
+pub const FETCH: Duration = Duration::from_secs(5);
 
 /// Follows the changes of the members. In each *round* the runtime asks all nodes, one after the other.
 #[doc(hidden)]
@@ -47,8 +47,6 @@ fn slots_of(config: &Config) -> Members {
 }
 
 impl KnownMembers {
-    /// How long to wait for one node that makes progress.
-    pub const LONGEST: Duration = FETCH;
     /// How long to wait for each step of one node.
     pub const ATTEMPT: Duration = Duration::from_secs(1);
     /// The pause between two rounds, and how long a request waits before the first.

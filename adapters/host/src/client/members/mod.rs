@@ -26,7 +26,7 @@
 //!   is unknown only if too many of them were restarted or replaced meanwhile.
 
 mod change;
-mod known;
+pub(crate) mod known;
 mod new;
 pub(crate) mod program;
 

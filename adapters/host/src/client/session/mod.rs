@@ -154,9 +154,8 @@ impl<S: Service> Asking<S> {
     }
 
     /// Whether the group has evicted a session that the last request had just opened. Its clients then use too many at a time.
-    #[doc(hidden)]
     #[must_use]
-    pub fn was_crowded_out(&self) -> bool {
+    pub(crate) fn was_crowded_out(&self) -> bool {
         self.was_crowded_out == Some(true)
     }
 

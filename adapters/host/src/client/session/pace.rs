@@ -31,24 +31,21 @@ impl Pace {
 
 impl<S: Service> Asking<S> {
     /// How long each step of a new connection to a node may take, and when the last must end.
-    #[doc(hidden)]
     #[must_use]
-    pub fn steps(&self, node: u8) -> (Span, Instant) {
+    pub(crate) fn steps(&self, node: u8) -> (Span, Instant) {
         let usual = patience(ATTEMPT.into(), self.pace.timeouts, self.nodes.len());
         (self.haste(node).unwrap_or(usual), self.pace.end.max(self.deadline()))
     }
 
     /// Until when a node may say its identity, if it is asked now.
-    #[doc(hidden)]
     #[must_use]
-    pub fn identify_by(&self, now: Instant, node: u8) -> Instant {
+    pub(crate) fn identify_by(&self, now: Instant, node: u8) -> Instant {
         let (each, end) = self.steps(node);
         now.after(each).min(end).max(self.deadline())
     }
 
     /// Begins the attempt anew, because the host writes its frame only now. The node took so long to say its identity.
-    #[doc(hidden)]
-    pub fn connected(&mut self, now: Now, round_trip: Span) {
+    pub(crate) fn connected(&mut self, now: Now, round_trip: Span) {
         // A read at a follower takes up to four round trips, and one more if the group is quiesced.
         self.pace.attempt = round_trip.times(6).max(ATTEMPT.into());
         self.pace.grace = now.mono.after(self.pace.attempt).min(self.pace.end);

@@ -28,9 +28,8 @@ pub(super) struct Doubt {
 
 impl Caller {
     /// The same client, which checks the types of the members if it `is_of_application`.
-    #[doc(hidden)]
     #[must_use]
-    pub fn checking(self, is_of_application: bool) -> Self {
+    pub(crate) fn checking(self, is_of_application: bool) -> Self {
         Self { doubt: is_of_application.then(Doubt::default), ..self }
     }
 

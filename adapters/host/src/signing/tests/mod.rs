@@ -11,6 +11,7 @@ mod view_changes;
 mod wire;
 
 use super::*;
+use quorate::__private::certificates::Attest as _;
 use quorate::bounded::List;
 use quorate::hlc::Stamp;
 use quorate::id::{Digest, GroupId, Index, Members, Slot, View};

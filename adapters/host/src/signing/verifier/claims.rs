@@ -10,7 +10,7 @@ use crate::signing::validity::{self, BATCH, Claim};
 use crate::signing::wire::{Reply, Request, Signature};
 use crate::signing::{Checked, PublicKey, Rejected};
 use ed25519_zebra::VerificationKey;
-use quorate::__private::certificates::{Path, Plain};
+use quorate::__private::certificates::{Attest as _, Path, Plain};
 use quorate::id::{Digest, Slot};
 use quorate::pbft::statement::CLIENT;
 use quorate::pbft::{Phase, Scope, Statement, Vote};

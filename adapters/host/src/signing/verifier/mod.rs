@@ -17,6 +17,7 @@ use super::wire::{Reply, Request, Signed};
 use super::{Checked, Rejected};
 use crate::sorted::SortedMap;
 use ed25519_zebra::VerificationKey;
+use quorate::__private::certificates::{Attest as _, try_each_statement};
 use quorate::id::{ClientId, Digest, Slot};
 use quorate::pbft::statement::CLIENT;
 use quorate::pbft::{Checkpoint, Config, Message, Scope};
@@ -273,7 +274,7 @@ impl Verifier {
         if !it.is_sound() {
             return Err(Rejected::Unsound);
         }
-        it.try_each(self, |said, signature| self.member(said, it.by(), signature))?;
+        try_each_statement(&it, self, |said, signature| self.member(said, it.by(), signature))?;
         Ok(Checked::attest(it))
     }
 }

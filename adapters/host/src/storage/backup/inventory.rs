@@ -45,9 +45,8 @@ impl Inventory {
     }
 
     /// Adds the groups in a node's answer to [`REMOVED`](crate::wire::diagnostics::REMOVED).
-    #[doc(hidden)]
     #[must_use]
-    pub fn with_removed_in(self, answer: &str) -> Self {
+    pub(crate) fn with_removed_in(self, answer: &str) -> Self {
         let ranges = answer.split(' ').filter_map(|it| it.split_once('-'));
         self.removing(ranges.filter_map(|(first, last)| first.parse().ok().zip(last.parse().ok())))
     }

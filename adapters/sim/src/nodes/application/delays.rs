@@ -2,7 +2,7 @@
 
 use super::guests::Wish;
 use super::play::{deployment_for, open_with};
-use super::script::Script;
+use super::script::Schedule;
 use super::subject::Subject;
 use super::watched::{What, watching};
 use crate::nodes::Kind;
@@ -44,7 +44,7 @@ const REQUESTS: [(&str, Kind, Wish, u64); 11] = [
 /// For each kind of request, the fewest and the most message delays from when a client sends it until the client believes the answer.
 pub(super) fn count(subject: &Rc<Subject>) -> Result<Vec<(&'static str, u64, u64)>, String> {
     let counted = REQUESTS.into_iter().map(|(name, kind, wish, pause)| {
-        let script = Script { seed: 0, kind, nodes: 4, liar: None, steps: Vec::new() };
+        let script = Schedule { seed: 0, kind, nodes: 4, liar: None, steps: Vec::new() };
         let (mut deployment, mut fewest, mut most) =
             (deployment_for(subject, &script), u64::MAX, 0);
         let settings = &mut deployment.settings;

@@ -29,7 +29,7 @@ use crate::swarm::run::caught;
 use failure::Finding;
 use quorate_host::service::application::Application;
 use quorate_host::service::application::laws::Law;
-use script::Script;
+use script::{Schedule, Script};
 use shorten::shorten;
 use std::collections::VecDeque;
 use std::fmt;
@@ -166,7 +166,7 @@ impl<A: Application> Simulation<A> {
     /// Runs a script that is written by hand, for the tests of this crate.
     #[doc(hidden)]
     pub fn play(&self, script: Script) -> Result<Totals, Box<Failure>> {
-        self.plan.run(&mut std::iter::once(script))
+        self.plan.run(&mut std::iter::once(script.into()))
     }
 
     /// The message delays of each kind of request, for the tests of this crate.
@@ -187,8 +187,8 @@ fn repeated(subject: &Subject, samples: &mut Samples) -> Option<Finding> {
 }
 
 impl Plan {
-    fn script(&self, seed: u64, choices: Choices) -> Script {
-        Script::draw(&self.subject, seed, self.kind.unwrap_or(Kind::of(seed)), choices)
+    fn script(&self, seed: u64, choices: Choices) -> Schedule {
+        Schedule::draw(&self.subject, seed, self.kind.unwrap_or(Kind::of(seed)), choices)
     }
 
     /// A failure that needs no servers.
@@ -215,12 +215,12 @@ impl Plan {
         Err(Box::new(shorten(&self.subject, script, (finding, played.told))))
     }
 
-    fn run(&self, scripts: &mut dyn Iterator<Item = Script>) -> Result<Totals, Box<Failure>> {
+    fn run(&self, scripts: &mut dyn Iterator<Item = Schedule>) -> Result<Totals, Box<Failure>> {
         let _quiet = Quiet::begin();
         self.check_lists()?;
         let (subject, mut totals) = (&self.subject, Totals::default());
-        let mut waiting = VecDeque::<(Instant, Script, play::Played)>::new();
-        let repeat = |(due, script, mut played): (Instant, Script, play::Played)| {
+        let mut waiting = VecDeque::<(Instant, Schedule, play::Played)>::new();
+        let repeat = |(due, script, mut played): (Instant, Schedule, play::Played)| {
             std::thread::sleep(due.saturating_duration_since(Instant::now()));
             let finding = repeated(subject, &mut played.samples);
             finding.map_or(Ok(()), |it| Err(Box::new(shorten(subject, script, (it, played.told)))))

@@ -1,8 +1,8 @@
-//! Plays a [`Script`] with whole servers. Then the faults end, and all nodes must reach one state.
+//! Plays a [`Schedule`] with whole servers. Then the faults end, and all nodes must reach one state.
 
 use super::failure::{Finding, Mistake, Totals};
 use super::guests::Wish;
-use super::script::{Action, Script, Step, Trouble};
+use super::script::{Action, Event, Schedule, Timed, Trouble};
 use super::subject::Subject;
 use super::watched::{Samples, Watched, What, subject, watching};
 use crate::nodes::coverage::ServerMark;
@@ -42,7 +42,7 @@ pub(super) struct Played {
 }
 
 /// Runs a script. The totals go on from these.
-pub(super) fn play(subject: &Rc<Subject>, script: &Script, totals: Totals) -> Played {
+pub(super) fn play(subject: &Rc<Subject>, script: &Schedule, totals: Totals) -> Played {
     let mut deployment = deployment_for(subject, script);
     deployment.guests.totals = totals;
     let (verdict, mut notes) = watching(subject, || {
@@ -71,7 +71,7 @@ pub(super) fn play(subject: &Rc<Subject>, script: &Script, totals: Totals) -> Pl
     Played { finding, told, samples: notes.samples, totals }
 }
 
-pub(super) fn deployment_for(subject: &Subject, script: &Script) -> Deployment {
+pub(super) fn deployment_for(subject: &Subject, script: &Schedule) -> Deployment {
     let mut deployment =
         Deployment::new(script.seed, script.kind, std::env::var_os(STORY).is_some());
     (deployment.has_application, deployment.opener) = (true, open);
@@ -112,7 +112,7 @@ pub(super) fn open_with(
 
 impl Deployment {
     /// Creates the group, and lets it choose a leader.
-    pub(super) fn found(&mut self, script: &Script) -> Verdict {
+    pub(super) fn found(&mut self, script: &Schedule) -> Verdict {
         self.add_group(0, script.nodes as u64);
         self.add_signers::<Hosted<Watched>>(0);
         script.liar.into_iter().for_each(|it| self.make_liar_with::<Command<Watched>>(it));
@@ -142,11 +142,11 @@ impl Deployment {
     }
 
     /// Takes each step at its time, and ends each fault at its time.
-    fn follow(&mut self, subject: &Subject, script: &Script) -> Verdict {
+    fn follow(&mut self, subject: &Subject, script: &Schedule) -> Verdict {
         let mut events = Vec::new();
         for (it, step) in script.steps.iter().zip(0..) {
             events.push((it.at, step, false));
-            if let Action::Fault(_, span) = it.action {
+            if let Event::Action(Action::Fault(_, span)) = it.event {
                 events.push((it.at + span, step, true));
             }
         }
@@ -155,22 +155,28 @@ impl Deployment {
         // Faults that last longer than that test nothing more.
         for (at, step, ends) in events.into_iter().filter(|it| it.0 * 1_000 < last + 3 * SETTLING) {
             self.pass(began + at * 1_000)?;
-            let Step { node, action, .. } = script.steps[step as usize];
+            let Timed { node, event, .. } = script.steps[step as usize];
             let own = |it: usize| What::Own(subject.commands[it].clone());
-            match action {
-                Action::Command(it) => self.wish(step, node, Wish::Command(own(it)))?,
-                Action::Unsigned(it) => self.wish(step, node, Wish::Unsigned(own(it)))?,
-                Action::Query(it, guarantee) => {
+            match event {
+                Event::Action(Action::Command(it)) => {
+                    self.wish(step, node, Wish::Command(own(it)))?
+                }
+                Event::Action(Action::Unsigned(it)) => {
+                    self.wish(step, node, Wish::Unsigned(own(it)))?
+                }
+                Event::Action(Action::Query(it, guarantee)) => {
                     self.wish(
                         step,
                         node,
                         Wish::Query(subject.queries.get(it).cloned(), guarantee),
                     )?;
                 }
-                Action::Upgrade => self.upgrade(node),
-                Action::GoBack => self.go_back(node),
-                Action::Fault(trouble, _) if ends => self.end_trouble(trouble, node),
-                Action::Fault(trouble, span) => self.trouble(trouble, node, span * 1_000)?,
+                Event::Upgrade => self.upgrade(node),
+                Event::GoBack => self.go_back(node),
+                Event::Action(Action::Fault(trouble, _)) if ends => self.end_trouble(trouble, node),
+                Event::Action(Action::Fault(trouble, span)) => {
+                    self.trouble(trouble, node, span * 1_000)?
+                }
             }
         }
         let is_parted =

@@ -50,10 +50,40 @@ pub enum Action {
     Query(usize, Guarantee),
     /// A fault that lasts so many milliseconds.
     Fault(Trouble, u64),
+}
+
+/// A [`Script`] in which nodes may also change their version. The released types are open, and so cannot grow.
+#[derive(Clone, Debug)]
+pub(super) struct Schedule {
+    pub seed: u64,
+    pub kind: Kind,
+    pub nodes: usize,
+    pub liar: Option<usize>,
+    pub steps: Vec<Timed>,
+}
+
+/// A [`Step`] of a schedule.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Timed {
+    pub at: u64,
+    pub node: usize,
+    pub event: Event,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Event {
+    Action(Action),
     /// The node stops, and starts with the new version.
     Upgrade,
     /// The same with the old version, unless the group may have raised its own.
     GoBack,
+}
+
+impl From<Script> for Schedule {
+    fn from(Script { seed, kind, nodes, liar, steps }: Script) -> Self {
+        let timed = |Step { at, node, action }| Timed { at, node, event: Event::Action(action) };
+        Self { seed, kind, nodes, liar, steps: steps.into_iter().map(timed).collect() }
+    }
 }
 
 /// A fault.
@@ -94,7 +124,7 @@ fn seconds(millis: u64) -> String {
     format!("{}.{:02} s", millis / 1_000, millis % 1_000 / 10)
 }
 
-impl Script {
+impl Schedule {
     /// The script that these choices make. Of two seeds in a row with one kind, the second has a liar if the kind tolerates one.
     pub(super) fn draw(subject: &Subject, seed: u64, kind: Kind, mut rng: Choices) -> Self {
         let nodes = if kind.is_signed() { 4 } else { rng.pick([3, 3, 5]) };
@@ -138,26 +168,27 @@ impl Script {
                     Action::Query(below(subject.queries.len()) as usize, guarantee)
                 }
             };
-            steps.push(Step { at, node, action });
+            steps.push(Timed { at, node, event: Event::Action(action) });
         }
         if subject.upgrade.is_some() {
             let first = rng.below(nodes as u64) as usize;
             let mut all =
-                Vec::from_iter((0..nodes).map(|it| ((first + it) % nodes, Action::Upgrade)));
+                Vec::from_iter((0..nodes).map(|it| ((first + it) % nodes, Event::Upgrade)));
             let before = 1 + rng.below(nodes as u64 - 1) as usize;
-            all.splice(before..before, [(first, Action::GoBack), (first, Action::Upgrade)]);
+            all.splice(before..before, [(first, Event::GoBack), (first, Event::Upgrade)]);
             // Members leave a new signed command unanswered until the raise, and its client sends nothing else meanwhile.
             let waits = |it: usize| {
                 subject.is_new(&subject.commands[it])
                     && (kind == Kind::Council || kind.is_hybrid() && is_critical(it))
             };
             steps.retain(|step| {
-                step.at > at / 3 || !matches!(step.action, Action::Command(it) if waits(it))
+                step.at > at / 3
+                    || !matches!(step.event, Event::Action(Action::Command(it)) if waits(it))
             });
             // The second half of the run is for the raise and the new version.
             let pause = at / 2 / all.len() as u64 + 1;
-            for ((node, action), nth) in all.into_iter().zip(1..) {
-                steps.push(Step { at: nth * pause - rng.below(pause) / 2, node, action });
+            for ((node, event), nth) in all.into_iter().zip(1..) {
+                steps.push(Timed { at: nth * pause - rng.below(pause) / 2, node, event });
             }
             steps.sort_by_key(|it| it.at);
         }
@@ -168,17 +199,19 @@ impl Script {
     pub(super) fn told(&self, subject: &Subject, outcome: impl Fn(u32) -> String) -> Vec<String> {
         let name = |node: usize| format!("node {}", node % self.nodes + 1);
         let command = |it: usize| excerpt(&(subject.show_command)(&subject.commands[it]), 0);
-        let steps = self.steps.iter().zip(0..).map(|(&Step { at, node, action }, step)| {
-            let what = match action {
-                Action::Command(it) => format!("{}: {}", command(it), outcome(step)),
-                Action::Unsigned(it) => format!("{}, unsigned: {}", command(it), outcome(step)),
-                Action::Query(it, guarantee) => {
+        let steps = self.steps.iter().zip(0..).map(|(&Timed { at, node, event }, step)| {
+            let what = match event {
+                Event::Action(Action::Command(it)) => format!("{}: {}", command(it), outcome(step)),
+                Event::Action(Action::Unsigned(it)) => {
+                    format!("{}, unsigned: {}", command(it), outcome(step))
+                }
+                Event::Action(Action::Query(it, guarantee)) => {
                     let query = subject.queries.get(it).map(|it| (subject.show_query)(it));
                     format!("the query {}, {guarantee:?}", query.unwrap_or_default())
                 }
-                Action::Upgrade => format!("{} gets the new version", name(node)),
-                Action::GoBack => format!("{} goes back to the old version", name(node)),
-                Action::Fault(trouble, span) => TROUBLES[trouble as usize]
+                Event::Upgrade => format!("{} gets the new version", name(node)),
+                Event::GoBack => format!("{} goes back to the old version", name(node)),
+                Event::Action(Action::Fault(trouble, span)) => TROUBLES[trouble as usize]
                     .2
                     .replace("{node}", &name(node))
                     .replace("{next}", &name(node + 1))

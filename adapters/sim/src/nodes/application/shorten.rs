@@ -2,7 +2,7 @@
 
 use super::failure::{Failure, Finding, Mistake, Totals};
 use super::play::play;
-use super::script::Script;
+use super::script::Schedule;
 use super::subject::Subject;
 use super::{LATER, repeated};
 use crate::nodes::Kind;
@@ -15,7 +15,7 @@ const SEARCH: Duration = Duration::from_secs(20);
 struct Search<'a> {
     subject: &'a Rc<Subject>,
     ends: Instant,
-    script: Script,
+    script: Schedule,
     finding: Finding,
     told: Vec<String>,
 }
@@ -23,7 +23,7 @@ struct Search<'a> {
 /// The report of a run with this finding.
 pub(super) fn shorten(
     subject: &Rc<Subject>,
-    script: Script,
+    script: Schedule,
     (finding, told): (Finding, Vec<String>),
 ) -> Failure {
     let mut search = Search { subject, ends: Instant::now() + SEARCH, script, finding, told };
@@ -41,9 +41,9 @@ pub(super) fn shorten(
 impl Search<'_> {
     fn run(&mut self) {
         // Most mistakes need neither signatures nor a liar.
-        let plain = Script { kind: Kind::Raft, liar: None, ..self.script.clone() };
+        let plain = Schedule { kind: Kind::Raft, liar: None, ..self.script.clone() };
         if self.script.kind != Kind::Raft && !self.attempt(plain) && self.script.liar.is_some() {
-            self.attempt(Script { liar: None, ..self.script.clone() });
+            self.attempt(Schedule { liar: None, ..self.script.clone() });
         }
         if let Some(last) = self.finding.step.map(|it| it as usize)
             && !self.keep(|it| it == last)
@@ -69,10 +69,10 @@ impl Search<'_> {
         let steps = self.script.steps.iter().enumerate().filter(|it| is_kept(it.0));
         let steps = Vec::from_iter(steps.map(|it| *it.1));
         steps.len() < self.script.steps.len()
-            && self.attempt(Script { steps, ..self.script.clone() })
+            && self.attempt(Schedule { steps, ..self.script.clone() })
     }
 
-    fn attempt(&mut self, script: Script) -> bool {
+    fn attempt(&mut self, script: Schedule) -> bool {
         if Instant::now() >= self.ends {
             return false;
         }

@@ -159,8 +159,8 @@ impl Client {
         crate::tls_mismatch(addresses, *group, identity.as_ref())
     }
 
-    /// The same, or else the step that fails for each member that cannot be reached.
-    #[doc(hidden)]
+    /// After a request without an answer: a [mismatch of TLS](Self::tls_mismatch), or else the step that fails for each member
+    /// that cannot be reached.
     #[must_use]
     pub fn why_silent(&self) -> Option<String> {
         let (addresses, group, identity) = &self.peers;

@@ -3,7 +3,8 @@
 use super::Group;
 use crate::client::Connection;
 use crate::client::connect::Steps;
-use quorate_host::client::changes::{Answers, Change, Tracker};
+use quorate_host::__private::{Answers, Tracker};
+use quorate_host::client::changes::Change;
 use quorate_host::client::session::{Failure, Heard, Trouble};
 use quorate_host::service::application::Application;
 use quorate_host::tls::Identity;

@@ -5,6 +5,7 @@ use super::signer::Signer;
 use crate::client::ask::Asker;
 use crate::node::Node;
 use quorate::id::NodeId;
+use quorate_host::__private::ProcedureExt as _;
 use quorate_host::client::group::{Next, Procedure};
 use quorate_host::client::members::NewMember;
 use quorate_host::client::session::Failure;

@@ -16,7 +16,7 @@ use cluster::Courier;
 use hybrid::Batcher;
 use pool::Pool;
 use quorate::id::GroupId;
-use quorate_host::__private::{COMMANDS, Sharing};
+use quorate_host::__private::{AskingExt as _, COMMANDS, RouterExt as _, Sharing};
 use quorate_host::client::group::{
     CommandWay, ReadWay, Router, SESSIONS, SignedRequest, WITHIN, crowded, of_call, response,
 };

@@ -4,6 +4,7 @@ use super::Group;
 use crate::client::Client;
 use crate::client::ask::Asker;
 use quorate::id::GroupId;
+use quorate_host::__private::SignedRequestExt as _;
 use quorate_host::__private::recovery::{Check, Error, Network, backup, begin};
 use quorate_host::client::group::SignedRequest;
 use quorate_host::client::session::Failure;

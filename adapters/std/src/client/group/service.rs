@@ -5,9 +5,10 @@ use super::changes::Changes;
 use crate::client::{Client, exchange};
 use crate::node::Node;
 use quorate::id::GroupId;
-use quorate_host::__private::{Probe, Sharing, Target, changed_in, member_status};
+use quorate_host::__private::{
+    Probe, Progress, RouterExt as _, Sharing, Target, Tracker, changed_in, member_status,
+};
 use quorate_host::client::Metrics;
-use quorate_host::client::changes::{Progress, Tracker};
 use quorate_host::client::group::response;
 use quorate_host::client::session::Failure;
 use quorate_host::group::cluster::directory::{Command, DIRECTORY, Directory};

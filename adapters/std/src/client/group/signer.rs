@@ -5,6 +5,7 @@ use crate::client::boxed;
 use crate::client::council::sender::{Ended, Sender};
 use quorate::client::broadcast::{Answer, Kind};
 use quorate::id::GroupId;
+use quorate_host::__private::FETCH;
 use quorate_host::client::NoAnswer;
 use quorate_host::client::group::{Router, unanswered};
 use quorate_host::client::members::KnownMembers;
@@ -108,7 +109,7 @@ impl Signer {
             }
             if self.looking.is_none() {
                 let known = KnownMembers::new(config.clone()).sharing(self.shared.clone());
-                let asker = Asker::new(self.identity.clone()).patient(KnownMembers::LONGEST);
+                let asker = Asker::new(self.identity.clone()).patient(FETCH);
                 let thread = thread::Builder::new().name("members".to_owned());
                 // If the thread cannot be started, the next pause tries again.
                 self.looking = thread.spawn(boxed(move || look::<A>(known, &asker))).ok();

@@ -30,7 +30,7 @@ pub(crate) mod sender;
 use crate::task::boxed;
 use quorate::client::broadcast::Kind;
 use quorate::state_machine::Position;
-use quorate_host::__private::time_left;
+use quorate_host::__private::{CallerExt as _, time_left};
 use quorate_host::client::group::unlisted;
 use quorate_host::client::identities;
 use quorate_host::client::links::SHARERS;

@@ -1,0 +1,95 @@
+//! Methods of public types that only our own runtimes call. These traits are in `__private`, so no release freezes them.
+
+#![allow(missing_docs, clippy::missing_errors_doc, reason = "each calls the method of its name")]
+
+use super::admin::AdminRequest;
+use super::group::{Procedure, Router, SignedRequest};
+use super::session::{Asking, Failure};
+use super::signed::Caller;
+use crate::group::council::Monitor;
+use crate::service::Service;
+use crate::service::application::{Application, Command};
+use quorate::time::{Instant, Now, Span};
+use std::time::Duration;
+
+pub trait AdminRequestExt {
+    fn timeout(&self) -> Duration;
+}
+
+impl AdminRequestExt for AdminRequest {
+    fn timeout(&self) -> Duration {
+        Self::timeout(self)
+    }
+}
+
+pub trait RouterExt {
+    #[must_use]
+    fn watching(self, monitor: Monitor) -> Self;
+    fn keyed<A: Application>(&self, command: A::Command) -> Result<Command<A>, Failure>;
+}
+
+impl RouterExt for Router {
+    fn watching(self, monitor: Monitor) -> Self {
+        Self::watching(self, monitor)
+    }
+
+    fn keyed<A: Application>(&self, command: A::Command) -> Result<Command<A>, Failure> {
+        Self::keyed::<A>(self, command)
+    }
+}
+
+pub trait ProcedureExt {
+    fn longest(&self, elapsed: Duration) -> Duration;
+}
+
+impl ProcedureExt for Procedure {
+    fn longest(&self, elapsed: Duration) -> Duration {
+        Self::longest(self, elapsed)
+    }
+}
+
+pub trait SignedRequestExt: Sized {
+    fn certify(send: impl Fn(Self) -> Result<u32, Failure>) -> Result<u32, Failure>;
+}
+
+impl SignedRequestExt for SignedRequest<u32> {
+    fn certify(send: impl Fn(Self) -> Result<u32, Failure>) -> Result<u32, Failure> {
+        Self::certify(send)
+    }
+}
+
+pub trait AskingExt {
+    fn steps(&self, node: u8) -> (Span, Instant);
+    fn identify_by(&self, now: Instant, node: u8) -> Instant;
+    fn connected(&mut self, now: Now, round_trip: Span);
+    fn was_crowded_out(&self) -> bool;
+}
+
+impl<S: Service> AskingExt for Asking<S> {
+    fn steps(&self, node: u8) -> (Span, Instant) {
+        Self::steps(self, node)
+    }
+
+    fn identify_by(&self, now: Instant, node: u8) -> Instant {
+        Self::identify_by(self, now, node)
+    }
+
+    fn connected(&mut self, now: Now, round_trip: Span) {
+        Self::connected(self, now, round_trip)
+    }
+
+    fn was_crowded_out(&self) -> bool {
+        Self::was_crowded_out(self)
+    }
+}
+
+pub trait CallerExt {
+    #[must_use]
+    fn checking(self, is_of_application: bool) -> Self;
+}
+
+impl CallerExt for Caller {
+    fn checking(self, is_of_application: bool) -> Self {
+        Self::checking(self, is_of_application)
+    }
+}
