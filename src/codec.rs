@@ -325,19 +325,56 @@ impl<const N: usize> Sink for crate::bounded::List<u8, N> {
 /// FNV-1a over eight bytes at a time, finished with `SplitMix64`'s mixer.
 #[must_use]
 pub fn digest(bytes: &[u8]) -> u64 {
-    let mut hash = 0xcbf2_9ce4_8422_2325_u64 ^ bytes.len() as u64;
-    let mut mix = |word: u64| {
-        hash = (hash ^ word).wrapping_mul(0x0000_0100_0000_01b3);
-        hash ^= hash >> 29;
-    };
-    let (words, rest) = bytes.as_chunks();
+    let (mut it, (words, rest)) = (Digester::new(bytes.len()), bytes.as_chunks());
     for word in words {
-        mix(u64::from_le_bytes(*word));
+        it.mix(u64::from_le_bytes(*word));
     }
     if !rest.is_empty() {
-        mix(rest.iter().rfold(0, |word, byte| word << 8 | u64::from(*byte)));
+        it.mix(rest.iter().rfold(0, |word, byte| word << 8 | u64::from(*byte)));
     }
-    crate::rng::Rng::new(hash).draw()
+    it.finish()
+}
+
+/// Makes the [`digest`] of bytes that come in pieces.
+pub(crate) struct Digester {
+    hash: u64,
+    /// The word that is not whole yet, and how many bits it has.
+    word: u64,
+    bits: u32,
+}
+
+impl Digester {
+    #[inline]
+    pub(crate) const fn new(length: usize) -> Self {
+        Self { hash: 0xcbf2_9ce4_8422_2325 ^ length as u64, word: 0, bits: 0 }
+    }
+
+    #[inline]
+    const fn mix(&mut self, word: u64) {
+        let hash = (self.hash ^ word).wrapping_mul(0x0000_0100_0000_01b3);
+        *self = Self { hash: hash ^ hash >> 29, word: 0, bits: 0 };
+    }
+
+    #[inline]
+    pub(crate) fn finish(mut self) -> u64 {
+        if self.bits > 0 {
+            self.mix(self.word);
+        }
+        crate::rng::Rng::new(self.hash).draw()
+    }
+}
+
+impl Sink for Digester {
+    fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
+        for byte in bytes {
+            self.word |= u64::from(*byte).wrapping_shl(self.bits);
+            self.bits = self.bits.wrapping_add(8);
+            if self.bits == u64::BITS {
+                self.mix(self.word);
+            }
+        }
+        Ok(())
+    }
 }
 
 #[cfg(test)]

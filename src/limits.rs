@@ -15,12 +15,26 @@
 //! | `QUORATE_LEASES` | [`Limits::leases`] and [`Limits::lease_events`] | 1 to 16,384 |
 //! | `QUORATE_SNAPSHOT` | [`Limits::snapshot`], in bytes; a replica holds two | what a full table of leases needs, to 1,048,576 |
 //! | `QUORATE_NAME` | [`Name::LONGEST`](crate::lease::Name::LONGEST), without an allocator only | 1 to 47 |
+//! | `QUORATE_BATCH` | [`Limits::batch`] | 3 to 16 |
+//! | `QUORATE_COMMAND` | [`COMMAND`] | 48 to 512 |
+//! | `QUORATE_FRAME` | [`FRAME`] | 384 to 1,232 |
+//! | `QUORATE_SLOTS` | [`SLOTS`]; a hybrid group uses 4 | 4 to 16 |
+//! | `QUORATE_REQUESTS` | [`REQUESTS`] | 4 to 16 |
+//! | `QUORATE_PROOF` | the bytes of a [proof](crate::member::Keys::Proof), usually 64 | 1 to 512 |
+//! | `QUORATE_PAYLOAD` | the bytes of the signed requests that PBFT orders together, usually twice the least | the longest request, to 65,536 |
+//! | `QUORATE_DOCUMENT` | [`DOCUMENT`] | 256 to 65,536 |
+//! | `QUORATE_VALUES` | [`VALUES`]; half of them are kept for changes of other members | 8 to 4,096 |
+//! | `QUORATE_PART` | [`PART`]; to merge, at least the members | 2 to the values |
+//! | `QUORATE_ACTORS` | [`ACTORS`]; to merge, more than the members | 4 to 256 |
+//! | `QUORATE_TEXT` | [`TEXT`] | 1 to 1,024 |
 //!
-//! Sessions, leases and names must be the same for all members of a group. A value that is no number or outside its range stops the
-//! build.
+//! A value that is no number or outside its range stops the build. Sessions, leases, names, requests and the limits of documents must be
+//! the same for all members of a group. A [`Member`](crate::member::Member) ignores others whose capacities differ, and
+//! [says](crate::member::ConfigError::Capacity) which one is too low for its modes.
 //!
 //! If any crate of a build turns `alloc` on, the limits are those of a server, whatever these variables say. Choose the feature
 //! `inline-only` instead of `heapless` to make that a compile error. It is not checked together with `arbitrary`, which needs `std`.
+//! On a target without an operating system, a `Member` or its client with both `heapless` and `alloc` is always a compile error.
 //!
 //! **Rejected designs**
 //!
@@ -93,7 +107,7 @@ pub const BOARD: Limits = Limits {
     runs: 16,
     configurations: 4,
     entries: ENTRIES,
-    batch: 8,
+    batch: chosen(option_env!("QUORATE_BATCH"), 8, 3, 16),
     window: if ENTRIES < 32 { ENTRIES } else { 32 },
     batch_bytes: 1 << 10,
     window_bytes: 4 << 10,
@@ -193,28 +207,28 @@ pub const UPDATES: usize = 4;
 pub const SLOTS: usize = 256;
 /// The most log positions after the stable checkpoint that a Byzantine group works on at once.
 #[cfg(not(feature = "alloc"))]
-pub const SLOTS: usize = 16;
+pub const SLOTS: usize = chosen(option_env!("QUORATE_SLOTS"), 16, 4, 16);
 
 /// The most client requests that a member of a Byzantine group monitors with a timer.
 #[cfg(feature = "alloc")]
 pub const REQUESTS: usize = 1_024;
 /// The most client requests that a member of a Byzantine group monitors with a timer.
 #[cfg(not(feature = "alloc"))]
-pub const REQUESTS: usize = 16;
+pub const REQUESTS: usize = chosen(option_env!("QUORATE_REQUESTS"), 16, 4, 16);
 
 /// The most removals that a [document](crate::crdt::Document) remembers, and its most values before rules 3.
 #[cfg(feature = "alloc")]
 pub const VALUES: usize = 65_536;
 /// The most removals that a [document](crate::crdt::Document) remembers, and its most values before rules 3.
 #[cfg(not(feature = "alloc"))]
-pub const VALUES: usize = 64;
+pub const VALUES: usize = chosen(option_env!("QUORATE_VALUES"), 64, 8, 4_096);
 
 /// The most bytes of the values in a [document](crate::crdt::Document) before rules 3. Half of it is the limit of a new one.
 #[cfg(feature = "alloc")]
 pub const DOCUMENT: usize = 8 << 20;
 /// The most bytes of the values in a [document](crate::crdt::Document) before rules 3. Half of it is the limit of a new one.
 #[cfg(not(feature = "alloc"))]
-pub const DOCUMENT: usize = 2 << 10;
+pub const DOCUMENT: usize = chosen(option_env!("QUORATE_DOCUMENT"), 2 << 10, 256, 64 << 10);
 
 /// The highest [limit](crate::crdt::Document::set_limit) of a document, in bytes. With what others have changed at the same time, a
 /// document can have a little more than twice as many.
@@ -230,37 +244,84 @@ pub const PART: usize = 4_096;
 /// The most values, and the most removals, in one [part](crate::crdt::Delta) of a document. One change can remove that
 /// many values.
 #[cfg(not(feature = "alloc"))]
-pub const PART: usize = 8;
+pub const PART: usize = chosen(option_env!("QUORATE_PART"), 8, 2, VALUES);
 
 /// The most bytes in a [text](crate::data::Text).
 #[cfg(feature = "alloc")]
 pub const TEXT: usize = 1_024;
 /// The most bytes in a [text](crate::data::Text).
 #[cfg(not(feature = "alloc"))]
-pub const TEXT: usize = 47;
+pub const TEXT: usize = chosen(option_env!("QUORATE_TEXT"), 47, 1, 1_024);
 
 /// The most [actors](crate::crdt::Actor) that have changed one document.
 #[cfg(feature = "alloc")]
 pub const ACTORS: usize = 256;
 /// The most [actors](crate::crdt::Actor) that have changed one document.
 #[cfg(not(feature = "alloc"))]
-pub const ACTORS: usize = 16;
+pub const ACTORS: usize = chosen(option_env!("QUORATE_ACTORS"), 16, 4, 256);
 
 /// The most bytes of a command of a [`Member`](crate::member::Member). Without an allocator, `QUORATE_COMMAND` chooses it, from 48 to 512.
 pub const COMMAND: usize =
     by_backend(64 << 10, chosen(option_env!("QUORATE_COMMAND"), 128, 48, 512));
 
 /// The most bytes of a frame of a [`Member`](crate::member::Member).
-pub const FRAME: usize = by_backend(1 << 20, 1_232);
+pub const FRAME: usize =
+    by_backend(1 << 20, chosen(option_env!("QUORATE_FRAME"), 1_232, 384, 1_232));
 
-/// The most bytes of a message that travels in several frames.
-pub(crate) const MESSAGE: usize = by_backend(16 << 20, 16 << 10);
+/// The most bytes of a proof without an allocator.
+pub(crate) const PROOF: usize = chosen(option_env!("QUORATE_PROOF"), 64, 1, 512);
+
+/// How many uncommitted proposals a member of a hybrid group can report.
+pub(crate) const REPORTED: usize = if MOST.entries < 8 * 256 { MOST.entries / 8 } else { 256 };
+
+/// The most bytes of such a report with its notes, without an allocator.
+const REPORT: usize = 96 + 56 * (REPORTED + 1);
+
+/// The most bytes of a decree: a report, or a critical command.
+pub(crate) const DECREE: usize = by_backend((8 << 10) + 64 * REPORTED, larger(REPORT, COMMAND + 7));
+const SIGNED_DECREE: usize = 37 + DECREE + PROOF;
 
 /// The most bytes of the signed requests at one position of a council.
-pub(crate) const PAYLOAD: usize = if cfg!(feature = "alloc") { 256 << 10 } else { 4 << 10 };
+#[cfg(feature = "alloc")]
+pub(crate) const PAYLOAD: usize = 256 << 10;
+#[cfg(not(feature = "alloc"))]
+pub(crate) const PAYLOAD: usize =
+    chosen(option_env!("QUORATE_PAYLOAD"), 2 * SIGNED_DECREE, SIGNED_DECREE, 64 << 10);
+const _: () = assert!(SIGNED_DECREE <= PAYLOAD);
 
-/// The most bytes of a council's state. A liar can make a member store so much of a wrong state.
-pub(crate) const COUNCIL_STATE: usize = if cfg!(feature = "alloc") { 256 << 20 } else { 12 << 10 };
+/// The most bytes of a council's state. A liar can make a member store so much of a wrong state. Without an allocator: the fixed fields,
+/// the answers, the seats, the commands of the queue and of the opening, and one report fewer than end an epoch.
+pub(crate) const COUNCIL_STATE: usize = by_backend(
+    256 << 20,
+    512 + 42 * SESSIONS
+        + 48 * MEMBERS
+        + (REQUESTS + BOARD.batch / 2) * (COMMAND + 22)
+        + (MEMBERS - 1 - (MEMBERS - 1) / 3) * REPORT,
+);
+
+/// The most bytes of a message of a member with Raft alone. The longest are a merge, and the list of the members.
+pub(crate) const RAFT_MESSAGE: usize =
+    by_backend(16 << 20, larger(2 * DOCUMENT, 256 + 64 * MEMBERS));
+
+/// The most bytes of a new-view message: for each member, a checkpoint and four values that all have signed.
+const NEW_VIEW: usize = 32 + PROOF + MEMBERS * (320 + PROOF + 5 * MEMBERS * PROOF);
+
+/// The most bytes of any message that travels in several frames.
+pub(crate) const MESSAGE: usize = by_backend(
+    RAFT_MESSAGE,
+    larger(larger(RAFT_MESSAGE, NEW_VIEW), larger(2 * COUNCIL_STATE, PAYLOAD + PROOF + 128)),
+);
+
+/// Whether collections are inline.
+pub(crate) const IS_INLINE: bool = !cfg!(feature = "alloc");
+
+/// Whether a firmware has asked for the limits of a board, and has got those of a server.
+pub(crate) const ARE_IGNORED: bool =
+    cfg!(all(target_os = "none", feature = "heapless", feature = "alloc"));
+
+pub(crate) const fn larger(one: usize, other: usize) -> usize {
+    if one > other { one } else { other }
+}
 
 /// A count that matters only where collections are inline. On the heap, the rules of the collection's owner bound it.
 pub(crate) const fn inline(count: usize) -> usize {

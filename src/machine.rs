@@ -164,12 +164,16 @@ impl<O, F: FnMut(Event), const N: usize> Outbox<O> for Collect<'_, O, F, N> {
     fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
+
+    /// The owner of a list that is shorter than [`Machine::max_outputs`] must check after the step that it is not full.
     fn room(&self) -> usize {
-        self.0.room()
+        usize::MAX
     }
+
     fn push(&mut self, output: O) {
-        Outbox::push(self.0, output);
+        let _ = self.0.push(output);
     }
+
     fn event(&mut self, event: Event) {
         self.1(event);
     }

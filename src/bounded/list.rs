@@ -23,6 +23,7 @@ pub struct List<T, const N: usize> {
 impl<T, const N: usize> List<T, N> {
     /// Creates an empty list.
     #[must_use]
+    #[inline(always)]
     pub const fn new() -> Self {
         Self { items: Items::new() }
     }
@@ -176,6 +177,7 @@ impl<'a, T: arbitrary::Arbitrary<'a>, const N: usize> arbitrary::Arbitrary<'a> f
 }
 
 impl<T, const N: usize> Default for List<T, N> {
+    #[inline(always)]
     fn default() -> Self {
         Self::new()
     }

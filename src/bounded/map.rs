@@ -12,6 +12,7 @@ pub struct Map<K, V, const N: usize> {
 impl<K: Ord, V, const N: usize> Map<K, V, N> {
     /// Creates an empty map.
     #[must_use]
+    #[inline(always)]
     pub const fn new() -> Self {
         Self { pairs: List::new() }
     }
@@ -143,6 +144,7 @@ impl<K: Codec + Ord, V: Codec, const N: usize> Codec for Map<K, V, N> {
 }
 
 impl<K: Ord, V, const N: usize> Default for Map<K, V, N> {
+    #[inline(always)]
     fn default() -> Self {
         Self::new()
     }

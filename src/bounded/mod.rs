@@ -35,6 +35,13 @@ pub(crate) use shared::Shared;
 pub(crate) use tree::Tree as Pages;
 pub use tree::Tree;
 
+/// Without an allocator, gives `work` a stack frame of its own. So its inline collections take no stack during the caller's other calls.
+#[cfg_attr(feature = "alloc", inline(always))]
+#[cfg_attr(not(feature = "alloc"), inline(never))]
+pub(crate) fn apart<R>(work: impl FnOnce() -> R) -> R {
+    work()
+}
+
 /// The name of the backend in use: `"alloc"` or `"heapless"`.
 #[cfg(feature = "alloc")]
 pub const BACKEND: &str = "alloc";

@@ -5,7 +5,7 @@ use crate::limits::REQUESTS;
 use core::hash::{Hash, Hasher};
 
 /// So many are searched one by one, which costs less than an index.
-const FEW: usize = 16;
+const FEW: usize = if REQUESTS < 16 { REQUESTS } else { 16 };
 const REST: usize = REQUESTS - FEW;
 
 /// At most [`REQUESTS`] values. The cost of finding or removing one grows with the logarithm of their number.
@@ -19,6 +19,7 @@ pub(crate) struct RequestQueue<K, V> {
 }
 
 impl<K: Copy + Ord, V> RequestQueue<K, V> {
+    #[inline(always)]
     pub(crate) const fn new() -> Self {
         Self { front: List::new(), rest: Tree::new(), tickets: Tree::new(), last_ticket: 0 }
     }

@@ -22,6 +22,7 @@ pub struct Ring<T, const N: usize> {
 impl<T, const N: usize> Ring<T, N> {
     /// Creates an empty queue.
     #[must_use]
+    #[inline(always)]
     pub const fn new() -> Self {
         Self { cells: List::new(), head: 0, len: 0 }
     }
@@ -140,6 +141,7 @@ impl<T, const N: usize> Ring<T, N> {
 }
 
 impl<T, const N: usize> Default for Ring<T, N> {
+    #[inline(always)]
     fn default() -> Self {
         Self::new()
     }

@@ -11,6 +11,7 @@ pub struct Shared<T>(T);
 #[cfg(not(all(feature = "alloc", target_has_atomic = "ptr")))]
 const _: () = {
     impl<T> Shared<T> {
+        #[inline(always)]
         pub(crate) const fn new(value: T) -> Self {
             Self(value)
         }

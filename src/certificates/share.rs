@@ -7,7 +7,7 @@ use crate::bounded::Map;
 use crate::bounded::Shared;
 use crate::id::{Index, Slot, View};
 use crate::limits::SLOTS;
-use crate::pbft::{Checkpoint, Message, Phase, Value, Vote};
+use crate::pbft::{Checkpoint, Message, Phase, Value, ViewChange, Vote};
 
 /// A view-change message. Shared, because the vault may store it in two places.
 pub(super) type Change<P> = Shared<Checked<SignedViewChange<P>>>;
@@ -20,11 +20,12 @@ pub(super) struct Share<P> {
     /// The newest message that contradicts one of these.
     pub(super) odd: Option<Signed<Message, P>>,
     pub(super) change: Option<Change<P>>,
-    /// The newest view-change message that contradicts that one.
-    pub(super) odd_change: Option<Change<P>>,
+    /// The newest view-change message that contradicts that one. An accusation needs no certificates.
+    pub(super) odd_change: Option<Signed<ViewChange, P>>,
 }
 
 impl<P: Clone> Share<P> {
+    #[inline(always)]
     pub(super) const fn new() -> Self {
         Self {
             votes: Map::new(),
@@ -53,10 +54,9 @@ impl<P: Clone> Share<P> {
     }
 
     pub(super) fn len(&self) -> usize {
-        let changes = [&self.change, &self.odd_change].into_iter().flatten();
-        let changes = changes.map(|it| weigh(&it.proofs).saturating_add(1)).sum::<usize>();
-        let odd = usize::from(self.odd.is_some());
-        [self.votes.len(), self.checkpoints.len(), odd, changes].iter().sum()
+        let change = self.change.as_ref().map_or(0, |it| weigh(&it.proofs).saturating_add(1));
+        let [odd, odd_change] = [self.odd.is_some(), self.odd_change.is_some()].map(usize::from);
+        [self.votes.len(), self.checkpoints.len(), odd, change, odd_change].iter().sum()
     }
 }
 

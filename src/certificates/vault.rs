@@ -27,12 +27,12 @@
 //!
 //! ```text
 //! m · (2w + ⌈2w/i⌉ + 1)       votes, checkpoints, and one message that contradicts another
-//! m · 2 · (1 + m(w + 1))      view-change messages with their certificates: one, and one that contradicts it
+//! m · (2 + m(w + 1))          a view-change message with its certificates, and one that contradicts it
 //! mw + 2m                     certificates that the machine relies on: of prepared values and two checkpoints
 //! 2 + m · (1 + m(w + 1))      the new-view message of the current view, and one that contradicts it
 //! ```
 //!
-//! That is 15,466 for four members and a window of 256: 3.5 MB, because each signature has room for a path.
+//! That is 11,354 for four members and a window of 256: 2.6 MB, because each signature has room for a path.
 
 use super::accusation::Accusation;
 use super::checked::Checked;
@@ -85,14 +85,23 @@ impl<P: Clone> Vault<P> {
     /// An empty vault for a member with this configuration.
     #[must_use]
     pub fn new(config: &Config) -> Self {
-        let mut shares = Map::new();
-        config.members.iter().for_each(|slot| drop(shares.insert(slot, Share::new())));
+        let mut vault = Self::without_shares(config);
+        vault.give_shares(config.members);
+        vault
+    }
+
+    pub(crate) fn give_shares(&mut self, members: Members) {
+        members.iter().for_each(|slot| drop(self.shares.insert(slot, Share::new())));
+    }
+
+    #[inline(always)]
+    pub(crate) fn without_shares(config: &Config) -> Self {
         Self {
             slots: config.slots as usize,
             checkpoints: checkpoints(config),
             view: View::ZERO,
             low: config.floor.index,
-            shares,
+            shares: Map::new(),
             claims: Map::new(),
             stable: None,
             ahead: None,
@@ -108,7 +117,7 @@ impl<P: Clone> Vault<P> {
         let votes = slots.saturating_mul(2);
         let small = votes.saturating_add(checkpoints(config)).saturating_add(1);
         let change = members.saturating_mul(slots.saturating_add(1)).saturating_add(1);
-        let shares = small.saturating_add(change.saturating_mul(3));
+        let shares = small.saturating_add(change.saturating_mul(2)).saturating_add(1);
         let held = slots.saturating_add(2);
         members.saturating_mul(shares.saturating_add(held)).saturating_add(2)
     }
@@ -147,7 +156,7 @@ impl<P: Clone> Vault<P> {
             Some(known) if known.change.what == it.change.what => return Kept::Before,
             Some(known) if known.change.what.view > view => return Kept::Refused,
             Some(known) if known.change.what.view == view => {
-                share.odd_change = Some(Shared::clone(it));
+                share.odd_change = Some(it.change.clone());
                 Kept::Contradiction
             }
             _ => {
@@ -173,7 +182,8 @@ impl<P: Clone> Vault<P> {
                 Kept::Contradiction
             }
             _ => {
-                (self.new_view, self.odd_new_view) = (Some(it), None);
+                self.new_view = Some(it);
+                self.odd_new_view = None;
                 Kept::New
             }
         }
@@ -362,8 +372,8 @@ impl<P: Clone> Vault<P> {
                 Accusation::Messages(said(first)?, said(second)?)
             }
             Evidence::ViewChanges { view, .. } => {
-                let changes = [&share.change, &share.odd_change];
-                let [first, second] = changes.map(|it| it.as_ref().map(|it| it.change.clone()));
+                let first = share.change.as_ref().map(|it| it.change.clone());
+                let second = share.odd_change.clone();
                 let (first, second) = first.zip(second).filter(|(it, _)| it.what.view == view)?;
                 Accusation::ViewChanges(first, second)
             }

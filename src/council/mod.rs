@@ -132,12 +132,19 @@ impl<S: StateMachine> Council<S> {
     /// # Errors
     /// [`pbft::ConfigError`] if the configuration is invalid.
     pub fn new(config: Config, machine: S) -> Result<Self, pbft::ConfigError> {
+        config.pbft.check()?;
+        Ok(Self::around(config, machine))
+    }
+
+    /// For a configuration that was checked.
+    #[inline(always)]
+    pub(crate) fn around(config: Config, machine: S) -> Self {
         let floor = config.pbft.floor;
-        let mut pbft = Pbft::new(config.pbft)?;
+        let mut pbft = Pbft::checked(config.pbft);
         if S::MEASURES_TIME {
             pbft.measure_time();
         }
-        Ok(Self {
+        Self {
             now: Instant::ORIGIN,
             clock: Clock::new(config.clock),
             epoch: config.epoch,
@@ -157,7 +164,7 @@ impl<S: StateMachine> Council<S> {
             diverged_at: None,
             has_more: false,
             pbft,
-        })
+        }
     }
 
     /// Restores the protocol state from a record of an earlier run. Give all records in the order

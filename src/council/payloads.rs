@@ -15,6 +15,7 @@ pub(super) struct Payloads<C> {
 }
 
 impl<C: Clone> Payloads<C> {
+    #[inline(always)]
     pub(super) const fn new() -> Self {
         Self { payloads: Map::new() }
     }

@@ -72,6 +72,7 @@ pub(super) enum Admitted {
 }
 
 impl<C: Clone + PartialEq> Pool<C> {
+    #[inline(always)]
     pub(super) const fn new() -> Self {
         Self { waiting: RequestQueue::new() }
     }

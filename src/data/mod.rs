@@ -198,9 +198,9 @@ impl StateMachine for Data {
     }
 
     fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
-        let document = Document::decode(&mut bytes)?;
+        let Ok(document) = &mut Document::decode(&mut bytes) else { return Err(Malformed) };
         let rules = RulesNumber::decode_at_end(bytes)?;
-        self.document = document;
+        core::mem::swap(&mut self.document, document);
         self.set_rules_number(rules);
         Ok(())
     }

@@ -35,7 +35,7 @@ use core::marker::PhantomData;
 /// How many uncommitted proposals a member can report (W). A leader accepts commands only while fewer than half as
 /// many are uncommitted. The other places are for the no-op entries of leaders that failed (C6).
 /// Members with a short log use an eighth of it instead.
-pub const WINDOW: usize = if MOST.entries < 8 * 256 { MOST.entries / 8 } else { 256 };
+pub const WINDOW: usize = crate::limits::REPORTED;
 
 /// What can be critical: a command that can be written down.
 pub trait Command: Codec + Clone + Eq + Hash + Debug + 'static {}

@@ -49,7 +49,7 @@ pub use interface::{Config, Happened, Input, Output, Present};
 pub use owned::OwnedInput;
 
 use super::Mergeable;
-use crate::bounded::{List, Map};
+use crate::bounded::{List, Map, apart};
 use crate::codec::{Codec, decode_all};
 use crate::crdt::{Actor, Document, Part};
 use crate::event::Event;
@@ -112,6 +112,7 @@ pub struct Degraded<S: Mergeable> {
 impl<S: Mergeable> Degraded<S> {
     /// The part of the member that changes documents as this actor.
     #[must_use]
+    #[inline(always)]
     pub const fn new(config: Config, me: Actor) -> Self {
         Self {
             config,
@@ -137,12 +138,17 @@ impl<S: Mergeable> Degraded<S> {
 
     /// Takes over the records on the disk after a restart: the document, with all changes joined that were stored after it.
     #[must_use]
-    pub fn restored(mut self, state: &S, document: Document<S::Place, S::Data>) -> Self {
+    pub fn restored(mut self, state: &S, mut document: Document<S::Place, S::Data>) -> Self {
+        self.restore(state, &mut document);
+        self
+    }
+
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    pub(crate) fn restore(&mut self, state: &S, document: &mut Document<S::Place, S::Data>) {
         let mut copy = state.clone();
-        *copy.document_mut() = document;
+        core::mem::swap(copy.document_mut(), document);
         copy.document_changed();
         self.copy = Some(Copied::new(copy, state.document()));
-        self
     }
 
     /// Tells the machine after a restart up to which entry the log may contain changes of this member: the last entry of the log,
@@ -258,6 +264,7 @@ impl<S: Mergeable> Degraded<S> {
     }
 
     /// Applies a client's command without a quorum.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn write<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(
         &mut self,
         now: Now,
@@ -311,6 +318,7 @@ impl<S: Mergeable> Degraded<S> {
     }
 
     /// Handles another member's message about changes that the log lacks.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn receive<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(
         &mut self,
         now: Instant,
@@ -353,7 +361,7 @@ impl<S: Mergeable> Degraded<S> {
         }
         let Some(part) = part else { return };
         if self.stored >= self.written {
-            return out.push(Output::Send { to: from, message: Message::Part(part) });
+            return apart(|| out.push(Output::Send { to: from, message: Message::Part(part) }));
         }
         // Rule 1: after a crash this member could use the same dot for another change. An earlier answer is durable sooner. One that
         // finds no room is asked for again.
@@ -372,6 +380,7 @@ impl<S: Mergeable> Degraded<S> {
     }
 
     /// Removes what deleted counters have left of this member's shares. No other actor may.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn sweep<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(
         &mut self,
         now: Instant,
@@ -406,9 +415,11 @@ impl<S: Mergeable> Degraded<S> {
         if let Some(copy) = &mut self.copy {
             copy.follow(log, out);
             if self.is_on && copy.applied != present.applied {
-                let mut state = present.state.clone();
-                core::mem::swap(state.document_mut(), copy.state.document_mut());
-                (copy.state, copy.applied) = (state, present.applied);
+                apart(|| {
+                    let mut state = present.state.clone();
+                    core::mem::swap(state.document_mut(), copy.state.document_mut());
+                    (copy.state, copy.applied) = (state, present.applied);
+                });
             }
             copy.state.document_changed();
             if !present.leads {

@@ -87,9 +87,14 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// ```
     #[must_use]
     pub fn with_time_in_doubt(mut self, now: Now) -> Self {
+        self.doubt_time(now);
+        self
+    }
+
+    pub(crate) fn doubt_time(&mut self, now: Now) {
         self.watch_wall_clock(now);
         self.begin_doubt(now);
-        self.asking_for_time()
+        self.may_ask = true;
     }
 
     /// The same member, whose host passes [`Output::HeldBack`] on. It then also asks for the time if it finds that it has skipped openings,

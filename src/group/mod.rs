@@ -259,6 +259,29 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// # Errors
     /// As [`new`](Self::new).
     pub fn quiescing(replica: Replica<S>) -> Result<Self, ConfigError> {
+        let (members, me) = (replica.raft().config().voters, replica.raft().config().me);
+        let mut group = Self::around(replica, members, me);
+        group.found()?;
+        Ok(group)
+    }
+
+    /// As [`Replica::reseat`].
+    pub(crate) fn reseat(&mut self, raft: crate::raft::Raft) -> Result<(), ConfigError> {
+        self.decided = Decided::first(raft.config().voters);
+        self.fetcher = Fetcher::new(raft.config().me);
+        self.replica.reseat(raft);
+        self.founded.clear();
+        self.found()
+    }
+
+    /// The replica, to recover it before [`found`](Self::found).
+    pub(crate) const fn replica_mut(&mut self) -> &mut Replica<S> {
+        &mut self.replica
+    }
+
+    /// Completes a member that was made [`around`](Self::around) its replica.
+    pub(crate) fn found(&mut self) -> Result<(), ConfigError> {
+        let Self { replica, founded, .. } = self;
         let config = replica.raft().config();
         if config.voters.len() < 4 {
             return Err(ConfigError::TooFewMembers);
@@ -269,14 +292,19 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if room::is_too_short(&config.limits) {
             return Err(ConfigError::LogTooShort);
         }
-        let (members, me) = (config.voters, config.me);
-        let mut founded = List::new();
+
         if replica.raft().log().start() == EntryId::ZERO {
-            replica.state().snapshot(&mut founded).map_err(|_| ConfigError::StateTooLarge)?;
+            replica.state().snapshot(founded).map_err(|_| ConfigError::StateTooLarge)?;
         }
-        Ok(Self {
-            replica: replica.among_liars(),
-            founded,
+        replica.expect_liars();
+        Ok(())
+    }
+
+    #[inline(always)]
+    pub(crate) fn around(replica: Replica<S>, members: Members, me: Slot) -> Self {
+        Self {
+            replica,
+            founded: List::new(),
             decided: Decided::first(members),
             certified: CertifiedLog::UNKNOWN,
             fetcher: Fetcher::new(me),
@@ -295,17 +323,21 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             told_in: 0,
             schedule: Schedule::EMPTY,
             hash: PhantomData,
-        })
+        }
     }
 
     /// The same member, with the newest snapshot on its disk. Give it after a restart, if the log does not begin there: it
     /// may be certified, and no other member may have it.
     #[must_use]
     pub fn with_snapshot(mut self, bytes: &[u8]) -> Self {
+        self.hold_snapshot(bytes);
+        self
+    }
+
+    pub(crate) fn hold_snapshot(&mut self, bytes: &[u8]) {
         let state = digest_of::<H>(bytes);
         let snapshot = self.replica.hold_snapshot(bytes);
         self.snapshots.recover(snapshot, state);
-        self
     }
 
     /// The replica.

@@ -5,7 +5,7 @@ use super::{Keys, NoKeys, PublicKey};
 use crate::bounded::{List, Map};
 use crate::codec::{Codec, NoRoom, Sink};
 use crate::id::{ClientId, GroupId, Members, NodeId, Slot};
-use crate::limits::{COMMAND, FRAME, Limits, MOST};
+use crate::limits::{ARE_IGNORED, COMMAND, FRAME, IS_INLINE, Limits, MOST};
 use crate::rules::RulesNumber;
 use crate::time::Span;
 use crate::{group, raft};
@@ -77,7 +77,7 @@ pub struct Config {
 }
 
 impl Config {
-    /// A group of these founders, with an election timeout of 150 ms and frames of 1,232 bytes. Give each founding another id.
+    /// A group of these founders, with an election timeout of 150 ms and frames of 1,232 bytes, or of [`FRAME`] if that is less. Give each founding another id.
     pub fn new(group: GroupId, founders: impl IntoIterator<Item = Node>) -> Self {
         let it = Self {
             group,
@@ -86,7 +86,7 @@ impl Config {
             operator: None,
             clients: Map::new(),
             timeout: Span::millis(150),
-            frame: 1_232,
+            frame: FRAME.min(1_232),
             degraded: None,
             limits: MOST,
             error: None,
@@ -243,6 +243,30 @@ impl Config {
     }
 }
 
+/// Refuses an inline capacity below `least`.
+pub(super) const fn require(
+    variable: &'static str,
+    chosen: usize,
+    least: usize,
+) -> Result<(), ConfigError> {
+    if IS_INLINE && chosen < least {
+        Err(ConfigError::Capacity { variable, least })
+    } else {
+        Ok(())
+    }
+}
+
+/// Stops the build of a firmware that would have a server's limits. It is generic, so only programs with a member or client are checked.
+#[expect(clippy::extra_unused_type_parameters, reason = "see above")]
+pub(super) const fn check_backend<T>() {
+    const {
+        assert!(
+            !ARE_IGNORED,
+            "quorate ignores the limits of `heapless`, because a crate turns `alloc` on; see `cargo tree -e features -i quorate`"
+        );
+    };
+}
+
 /// The slot of a node in a list by slots.
 pub(super) fn slot_among(nodes: &[Node], id: NodeId) -> Option<Slot> {
     nodes.iter().position(|it| it.id == id)?.try_into().ok().map(Slot::new)
@@ -268,6 +292,14 @@ pub enum ConfigError {
     Keys,
     /// A setting has no effect with these modes.
     Unused,
+    /// Without an allocator: a [capacity](crate::limits) is too low for these modes or keys.
+    #[non_exhaustive]
+    Capacity {
+        /// The variable that chooses it when the program is built.
+        variable: &'static str,
+        /// The lowest value that will do.
+        least: usize,
+    },
     /// Raft refuses the configuration.
     Raft(raft::ConfigError),
     /// The configuration does not suit a group whose members may lie.
@@ -285,6 +317,7 @@ impl fmt::Display for ConfigError {
             Self::Snapshot => "a snapshot needs room for the state, and for each session 40 bytes and its response; raise `snapshot` or lower `sessions`",
             Self::Keys => "give each node a key of its own with `Node::with_key`, and start each member with the key that the group lists for it",
             Self::Unused => "only `Hybrid` members use keys, clients and an operator, and only `Merging` ones a degraded mode; remove the setting, or choose that mode",
+            Self::Capacity { variable, least } => return write!(f, "build the program with {variable}={least} or more"),
             Self::Raft(error) => return error.fmt(f),
             Self::Hybrid(error) => return error.fmt(f),
         })
@@ -312,11 +345,13 @@ pub struct Start<S, K = NoKeys> {
 impl<S> Start<S> {
     /// For the member on this node. A node that is no founder joins the group. `state` is the state before the first command, the same at
     /// all members and at each start. `random` must be drawn anew for each start.
+    #[inline(always)]
     pub fn new(config: &Config, node: NodeId, state: S, random: u64) -> Self {
         Self { config: config.clone(), node, state, random, keys: None }
     }
 
     /// The same for a [`Hybrid`](super::Hybrid) member with these keys.
+    #[inline(always)]
     pub fn with_keys<K: Keys>(self, keys: K) -> Start<S, K> {
         let Self { config, node, state, random, .. } = self;
         Start { config, node, state, random, keys: Some(keys) }

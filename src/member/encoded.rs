@@ -42,8 +42,8 @@ pub(super) struct Encoded<S> {
 }
 
 impl<S: State> Encoded<S> {
-    pub(super) fn new(mut inner: S) -> Self {
-        inner.set_rules_number(RULES);
+    #[inline(always)]
+    pub(super) const fn new(inner: S) -> Self {
         Self { inner, pieces: List::new() }
     }
 

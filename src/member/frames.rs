@@ -5,21 +5,20 @@
 use super::mode::{Context, Run};
 use super::{Bytes, Output};
 use crate::bounded::{List, Map};
-use crate::codec::{Count, NoRoom, Sink, digest};
+use crate::codec::{Count, Digester, NoRoom, Sink, digest};
 use crate::event::{Event, Ignored};
 use crate::id::NodeId;
-use crate::limits::{MESSAGE, MOST, by_backend};
+use crate::limits::{IS_INLINE, MESSAGE, MOST, by_backend, larger};
 use crate::rng::Rng;
 
 /// How many incomplete messages are kept of one node, and of all.
 const OF_ONE_NODE: usize = by_backend(8, 1);
-const INCOMPLETE: usize = by_backend(OF_ONE_NODE * MOST.members, 4);
+const INCOMPLETE: usize = by_backend(OF_ONE_NODE * MOST.members, larger(MOST.members - 1, 1));
 /// The most fragments of a message. All but the last have more than 256 bytes.
-const FRAGMENTS: usize = MESSAGE / 256;
+const FRAGMENTS: usize = MESSAGE.div_ceil(256);
 
 /// Something that writes itself, in the same way each time.
 pub(super) type Encoding<'a> = &'a dyn Fn(&mut dyn Sink) -> Result<(), NoRoom>;
-type Message = List<u8, MESSAGE>;
 
 pub(super) fn length_of(it: Encoding<'_>) -> usize {
     let mut count = Count(0);
@@ -102,16 +101,27 @@ impl Head {
         message: Encoding<'_>,
         out: &mut dyn FnMut(Bytes),
     ) -> Option<()> {
-        let whole: Message = bytes_of(MESSAGE, message)?;
+        let whole: List<u8, { by_backend(MESSAGE, 0) }>;
+        let (length, digest, message): (_, _, Encoding<'_>) = if IS_INLINE {
+            // A board saves its stack, and encodes the message anew for each fragment.
+            let length = Some(length_of(message)).filter(|it| *it <= MESSAGE)?;
+            let mut digester = Digester::new(length);
+            message(&mut digester).ok()?;
+            (length, digester.finish(), message)
+        } else {
+            whole = bytes_of(MESSAGE, message)?;
+            (whole.len(), digest(&whole), &|sink| sink.put(&whole))
+        };
         let with = |it| Self { fragment: Some(it), ..self };
-        let all = whole.chunks(frame.saturating_sub(Count::of(&with(Fragment::default()))).max(1));
-        let (digest, count) = (digest(&whole), u16::try_from(all.len()).ok()?);
+        let size = frame.saturating_sub(Count::of(&with(Fragment::default()))).max(1);
+        let count = u16::try_from(length.div_ceil(size)).ok()?;
         // A full buffer drops the end of a burst, so each repetition begins at another fragment.
         let first = usize::try_from(Rng::new(seed).below(count.into())).ok()?;
-        for (part, nth) in all.zip(0..count).cycle().skip(first).take(count.into()) {
+        for nth in (0..count).cycle().skip(first).take(count.into()) {
+            let skip = size.saturating_mul(nth.into());
             let bytes = bytes_of(
                 frame,
-                encoding!(with(Fragment { digest, count, nth }); |sink| sink.put(part)),
+                encoding!(with(Fragment { digest, count, nth }); |sink| message(&mut Section { skip, size, sink })),
             )?;
             out(bytes);
         }
@@ -119,19 +129,41 @@ impl Head {
     }
 }
 
+/// Passes on `size` bytes, after the first `skip`.
+struct Section<'a> {
+    skip: usize,
+    size: usize,
+    sink: &'a mut dyn Sink,
+}
+
+impl Sink for Section<'_> {
+    fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
+        let rest = bytes.get(self.skip..).unwrap_or_default();
+        let part = rest.get(..self.size).unwrap_or(rest);
+        self.skip = self.skip.saturating_sub(bytes.len());
+        self.size = self.size.saturating_sub(part.len());
+        self.sink.put(part)
+    }
+}
+
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-struct Incomplete {
+struct Incomplete<const N: usize> {
     name: (NodeId, u64),
     /// The fragments in the order of their arrival, and where each is.
-    bytes: Message,
+    bytes: List<u8, N>,
     places: Map<u16, (usize, usize), FRAGMENTS>,
 }
 
 /// The messages that lack a fragment. The one that has grown last is the last.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-pub(super) struct Fragments(List<Incomplete, INCOMPLETE>);
+pub(super) struct Fragments<const N: usize = MESSAGE>(List<Incomplete<N>, INCOMPLETE>);
 
-impl Fragments {
+impl<const N: usize> Fragments<N> {
+    #[inline(always)]
+    pub(super) const fn new() -> Self {
+        Self(List::new())
+    }
+
     /// Takes a fragment, and returns the message that it completes.
     #[inline(never)]
     pub(super) fn take(
@@ -139,7 +171,7 @@ impl Fragments {
         from: NodeId,
         fragment: Fragment,
         bytes: &[u8],
-    ) -> Option<Message> {
+    ) -> Option<List<u8, N>> {
         let name = (from, fragment.digest);
         let known = self.0.iter().position(|it| it.name == name).and_then(|at| self.0.remove(at));
         let mut it = known.unwrap_or(Incomplete { name, bytes: List::new(), places: Map::new() });
@@ -149,7 +181,7 @@ impl Fragments {
             it.places.insert(fragment.nth, (start, it.bytes.len())).ok()?;
         }
         if it.places.len() >= fragment.count.into() {
-            let mut whole = Message::new();
+            let mut whole = List::new();
             it.places.values().try_for_each(|at| whole.extend(it.bytes.get(at.0..at.1)?).ok())?;
             return (digest(&whole) == fragment.digest).then_some(whole);
         }

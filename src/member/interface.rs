@@ -92,7 +92,7 @@ pub enum Output {
     Unreadable(u64),
     /// [`Member::status`] has changed.
     Status(Status),
-    /// A frame of this node was ignored, because the node has another [`Config`] or other modes. Give all members the same.
+    /// A frame of this node was ignored, because the node has another [`Config`], other modes or other [capacities](crate::limits). Give all members the same.
     Foreign(NodeId),
     /// One of two statements that contradict each other, and so prove that a member lies.
     Evidence {
@@ -140,6 +140,8 @@ pub enum Stop {
     OtherKey,
     /// A protocol has found its own state inconsistent.
     Inconsistent(event::Stopped),
+    /// Without an allocator: a step had more to do than the member has room for. That is like a crash, so start it again from its files.
+    NoRoom,
 }
 
 const REPLACE: &str = "remove this node from the group, and let it join with empty files, a new id and, if it has a key, a new one";
@@ -147,6 +149,7 @@ const REPLACE: &str = "remove this node from the group, and let it join with emp
 impl fmt::Display for Stop {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let what = match self {
+            Self::NoRoom => return f.write_str("a step has run out of room; restart the member"),
             Self::LostDisk => "this node has taken part with other files",
             Self::OlderDisk => "the files lack what this node had stored",
             Self::OtherGroup => "the files belong to another group",

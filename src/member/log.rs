@@ -3,7 +3,7 @@
 use super::encoded::{Command, Encoded};
 use super::mode::{Context, Own};
 use super::records::{Kind, Records};
-use super::{ConfigError, RecoverError, State};
+use super::{ConfigError, State};
 use crate::bounded::List;
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc;
@@ -11,13 +11,17 @@ use crate::id::{Index, Members, Slot};
 use crate::limits::MOST;
 use crate::membership::roster;
 use crate::raft::{self, Message, Snapshot, Write};
-use crate::replica::{self, Entry, Header, Output, Replica};
+use crate::replica::{Entry, Header, Output, Replica};
 
 pub(super) type Entries = List<Entry<Command>, { MOST.batch }>;
 type Stored<'a> = (Snapshot, &'a [u8]);
 
-/// The configuration of the replica in a slot, which the entry `since` has assigned.
-pub(super) fn config(own: &Own, (me, since): (Slot, Index), voters: Members) -> replica::Config {
+/// The protocol of the replica in a slot, which the entry `since` has assigned.
+pub(super) fn protocol(
+    own: &Own,
+    (me, since): (Slot, Index),
+    voters: Members,
+) -> Result<raft::Raft, ConfigError> {
     let (election_timeout, limits) = (own.config.timeout, own.config.limits());
     let lan = raft::Config::lan(me, voters, own.run.starts);
     let raft = raft::Config {
@@ -28,7 +32,12 @@ pub(super) fn config(own: &Own, (me, since): (Slot, Index), voters: Members) -> 
         limits,
         ..lan
     };
-    replica::Config { raft, clock: hlc::Config::default(), roster: roster::Config::default() }
+    raft::Raft::new(raft).map_err(ConfigError::Raft)
+}
+
+#[inline(always)]
+pub(super) fn replica<S: State>(raft: raft::Raft, state: Encoded<S>) -> Replica<Encoded<S>> {
+    Replica::with(raft, hlc::Config::default(), roster::Config::default(), state)
 }
 
 /// The snapshots in the records, in the order of their writing.
@@ -45,21 +54,21 @@ pub(super) fn base(records: Records<'_>) -> Option<Stored<'_>> {
     snapshots(records).find(|it| it.0 == base.snapshot)
 }
 
+#[cfg_attr(not(feature = "alloc"), inline(never))]
 pub(super) fn recover<S: State>(
-    config: replica::Config,
-    state: Encoded<S>,
+    replica: &mut Replica<Encoded<S>>,
     snapshot: Option<Stored<'_>>,
     records: Records<'_>,
-) -> Result<Replica<Encoded<S>>, RecoverError> {
-    let explain = |error| match error {
-        replica::RecoverError::Config(it) => ConfigError::Raft(it).into(),
-        _ => RecoverError::Unreadable,
-    };
-    let mut replica = Replica::recover(config, state, snapshot).map_err(explain)?;
-    for mut bytes in records.after(Kind::LogImage).of(Kind::LogWrite) {
-        replica.replay(&Write::decode(&mut bytes)?, &decode_entries(bytes)?).map_err(explain)?;
+) -> Result<(), Malformed> {
+    if let Some((snapshot, bytes)) = snapshot {
+        replica.resume(snapshot, bytes).map_err(|_| Malformed)?;
     }
-    Ok(replica)
+    for mut bytes in records.after(Kind::LogImage).of(Kind::LogWrite) {
+        replica
+            .replay(&Write::decode(&mut bytes)?, &decode_entries(bytes)?)
+            .map_err(|_| Malformed)?;
+    }
+    Ok(())
 }
 
 /// Writes the snapshots and the log.

@@ -1,23 +1,29 @@
 //! A member that goes on without a quorum: [`Degraded`] with its records, its clients and its merges.
 
+use super::config::require;
 use super::encoded::{Command, Encoded, LongBytes};
-use super::frames::{Encoding, bytes_of};
+use super::frames::{Encoding, Fragment, bytes_of};
 use super::journal::Written;
-use super::mode::{Context, Drive, ForMerging, MERGES, Own, Run};
+use super::mode::{Context, Drive, ForMerging, MERGES, Own, Run, capacities};
 use super::records::{Kind, Records};
 use super::requests::{Caller, Reply};
 use super::{ConfigError, Member, Mode, Output, RecoverError, Status};
-use crate::bounded::{List, Map};
+use crate::bounded::{List, Map, apart};
 use crate::codec::{Codec, Malformed, decode_all, digest};
 use crate::crdt::{Actor, Document};
 use crate::event::Event;
 use crate::group::degraded::{self, Happened, Present};
 use crate::group::{Degraded, Mergeable};
 use crate::id::{ClientId, EntryId, NodeId, Slot};
-use crate::limits::{DOCUMENT, MOST, inline};
+use crate::limits::{ACTORS, COMMAND, DOCUMENT, MOST, NAME, PART, TEXT, VALUES, inline, larger};
 use crate::machine::{Machine, Outbox, Refused};
 use crate::replica::{self, Replica, Request};
 use crate::time::{Instant, Now};
+
+/// The bytes of a part: what its actors have seen, its removals, and values of five commands.
+const PART_BYTES: usize = 64 + 60 * ACTORS + 34 * PART + 5 * COMMAND;
+/// The bytes of a snapshot with nothing but short responses and a full document.
+const SNAPSHOT_BYTES: usize = 128 + 40 * MOST.sessions + DOCUMENT / 2 * 3;
 
 type DocumentOf<S> = Document<<S as Mergeable>::Place, <S as Mergeable>::Data>;
 type OutputOf<S> = degraded::Output<<S as Mergeable>::Place, <S as Mergeable>::Data>;
@@ -54,13 +60,14 @@ pub struct Merging<M: Mode<State: Mergeable>> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 struct Kept {
     merged_at: EntryId,
-    orphans: List<u8, { inline(2 * DOCUMENT) }>,
+    orphans: List<u8, { inline(larger(2 * DOCUMENT, MOST.snapshot)) }>,
     answered: List<ClientId, { MOST.sessions }>,
     /// The merge to submit with its digest, and how many of its bytes are submitted once its session is.
     merge: Option<(LongBytes, u64, Option<usize>)>,
 }
 
 impl Kept {
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn orphan(&mut self, values: usize, document: &impl Codec, cx: &mut Context<'_>) {
         self.orphans = bytes_of(usize::MAX, &|sink| document.encode(sink)).unwrap_or_default();
         cx.record(Kind::Orphans, encoding!(self.orphans));
@@ -105,12 +112,31 @@ fn config(own: &Own) -> degraded::Config {
 }
 
 impl<M: Mode<State: Mergeable>> Merging<M> {
-    fn new_degraded(&self, own: &Own) -> Degraded<M::State> {
+    #[inline(never)]
+    fn start_degraded(&mut self, own: &Own) {
         let raft = self.replica().raft().config();
-        Degraded::new(config(own), Actor::new(raft.me, raft.since))
-            .restarted(self.kept.merged_at.index)
+        let degraded = Degraded::new(config(own), Actor::new(raft.me, raft.since));
+        self.degraded = Some(degraded.restarted(self.kept.merged_at.index));
     }
 
+    #[inline(never)]
+    fn read_changes(&mut self, records: Records<'_>) -> Result<(), RecoverError> {
+        let (Some(degraded), Some(mut bytes)) =
+            (&mut self.degraded, records.of(Kind::Document).last())
+        else {
+            return Ok(());
+        };
+        let Ok(document) = &mut DocumentOf::<M::State>::decode(&mut bytes) else {
+            return Err(RecoverError::Unreadable);
+        };
+        for change in records.after(Kind::Document).of(Kind::Change) {
+            document.join(&decode_all(change)?).map_err(|_| Malformed)?;
+        }
+        degraded.restore(&self.inner.replica().state().inner, document);
+        Ok(())
+    }
+
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn step(
         &mut self,
         happened: Happened<'_, M::State>,
@@ -169,39 +195,57 @@ impl<M: Mode<State: Mergeable>> Merging<M> {
 impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
     const NUMBER: u8 = M::NUMBER | MERGES;
 
-    fn recover(
+    const CAPACITIES: u64 =
+        capacities(M::CAPACITIES, &[ACTORS, DOCUMENT, NAME, PART, TEXT, VALUES]);
+    type Seed = M::Seed;
+    type Message = M::Message;
+
+    fn prepare(
         now: Now,
         own: &Own,
-        first: (Encoded<M::State>, Option<M::Keys>),
+        keys: Option<M::Keys>,
         records: Records<'_>,
-    ) -> Result<Self, RecoverError> {
+    ) -> Result<M::Seed, RecoverError> {
         if M::NUMBER & MERGES != 0 {
             return Err(ConfigError::Unused.into());
         }
-        let merged_at = records.last(Kind::Merged)?.unwrap_or(EntryId::ZERO);
-        let mut it = Self {
-            inner: M::recover(now, own, first, records)?,
+        // The log is an actor too. One change must be able to replace a value of each member.
+        let members = own.config.limits().members;
+        require("QUORATE_ACTORS", ACTORS, members.saturating_add(1))?;
+        require("QUORATE_PART", PART, members)?;
+        require("QUORATE_DOCUMENT", DOCUMENT, PART_BYTES)?;
+        require("QUORATE_SNAPSHOT", MOST.snapshot, SNAPSHOT_BYTES)?;
+        M::prepare(now, own, keys, records)
+    }
+
+    #[inline(always)]
+    fn assemble(own: &Own, seed: M::Seed, state: Encoded<M::State>) -> Self {
+        Self {
             degraded: None,
-            applied: records.last(Kind::Applied)?.unwrap_or(EntryId::ZERO).max(merged_at),
-            recalls_at: Some(now.mono.after(config(own).after)),
+            applied: EntryId::ZERO,
+            recalls_at: None,
             callers: Map::new(),
-            kept: Kept {
-                merged_at,
-                orphans: records.last(Kind::Orphans)?.unwrap_or_default(),
-                ..Kept::default()
-            },
+            kept: Kept::default(),
             sequence: 0,
-        };
-        if let Some(mut document) =
-            records.after(Kind::Merged).last::<DocumentOf<M::State>>(Kind::Document)?
-        {
-            for change in records.after(Kind::Document).of(Kind::Change) {
-                document.join(&decode_all(change)?).map_err(|_| Malformed)?;
-            }
-            it.degraded =
-                Some(it.new_degraded(own).restored(&it.replica().state().inner, document));
+            inner: M::assemble(own, seed, state),
         }
-        Ok(it)
+    }
+
+    fn recover(&mut self, now: Now, own: &Own, records: Records<'_>) -> Result<(), RecoverError> {
+        apart(|| self.inner.recover(now, own, records))?;
+        self.kept.merged_at = records.last(Kind::Merged)?.unwrap_or(EntryId::ZERO);
+        apart(|| records.last(Kind::Orphans).map(|it| self.kept.orphans = it.unwrap_or_default()))?;
+        self.applied =
+            records.last(Kind::Applied)?.unwrap_or(EntryId::ZERO).max(self.kept.merged_at);
+        self.recalls_at = Some(now.mono.after(config(own).after));
+        if records.after(Kind::Merged).of(Kind::Document).next().is_some() {
+            self.start_degraded(own);
+        }
+        self.read_changes(records)
+    }
+
+    fn gather(&mut self, from: NodeId, fragment: Fragment, bytes: &[u8]) -> Option<Self::Message> {
+        self.inner.gather(from, fragment, bytes)
     }
 
     fn image(&mut self, cx: &mut Context<'_>) {
@@ -228,11 +272,15 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
         cx: &mut Context<'_>,
     ) -> Result<ForMerging<'a>, Malformed> {
         if let Some((from, bytes)) = self.inner.hear(from, message, cx)? {
-            let _ = self.step(Happened::Message { from, message: &decode_all(bytes)? }, cx);
+            apart(|| {
+                decode_all(bytes)
+                    .map(|ref message| _ = self.step(Happened::Message { from, message }, cx))
+            })?;
         }
         Ok(None)
     }
 
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn take_unmerged(
         &mut self,
         from: Caller,
@@ -269,7 +317,7 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
     fn settle(&mut self, cx: &mut Context<'_>) {
         self.inner.settle(cx);
         if self.degraded.is_none() && self.replica().raft().log().last() != EntryId::ZERO {
-            self.degraded = Some(self.new_degraded(cx.own));
+            self.start_degraded(cx.own);
         }
         self.recalls_at.take_if(|at| *at <= cx.now.mono);
         if self.recalls_at.is_none()
@@ -367,7 +415,7 @@ impl<M: Mode<State: Mergeable>> Outbox<OutputOf<M::State>> for Performer<'_, '_,
     fn push(&mut self, output: OutputOf<M::State>) {
         let Self { inner, kept, cx } = self;
         match output {
-            degraded::Output::StoreAll { number, document } => {
+            degraded::Output::StoreAll { number, ref document } => {
                 cx.journal.written.change = Some(number);
                 cx.record(Kind::Document, encoding!(document));
             }
@@ -379,12 +427,12 @@ impl<M: Mode<State: Mergeable>> Outbox<OutputOf<M::State>> for Performer<'_, '_,
                 kept.merged_at = inner.replica().applied().entry;
                 cx.record(Kind::Merged, encoding!(kept.merged_at));
             }
-            degraded::Output::Keep { values, document } => kept.orphan(values, &document, cx),
+            degraded::Output::Keep { values, ref document } => kept.orphan(values, document, cx),
             degraded::Output::Answer { client, .. } => _ = kept.answered.push(client),
             degraded::Output::Send { to, message } => {
                 inner.send_for_merging(to, encoding!(message), cx);
             }
-            degraded::Output::Merge(part) => {
+            degraded::Output::Merge(part) => apart(|| {
                 let (command, mut whole) = (M::State::merge(part), LongBytes::new());
                 let of = command.encode(&mut whole).ok().map(|()| digest(&whole));
                 // A long merge that is repeated goes on where it is.
@@ -393,7 +441,7 @@ impl<M: Mode<State: Mergeable>> Outbox<OutputOf<M::State>> for Performer<'_, '_,
                     .take()
                     .filter(|it| Some(it.1) == of)
                     .or(of.map(|of| (whole, of, None)));
-            }
+            }),
         }
     }
 

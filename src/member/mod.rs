@@ -110,11 +110,12 @@ pub use raft::Raft;
 #[cfg(doc)]
 use crate::Machine;
 use crate::id::NodeId;
-use crate::state_machine::Position;
+use crate::state_machine::{Position, StateMachine};
 use crate::time::{Instant, Now};
-use frames::Fragments;
+use core::mem::MaybeUninit;
 use journal::Journal;
 use mode::Own;
+use records::{Found, Records};
 use tickets::Tickets;
 use waiting::Waiting;
 
@@ -128,7 +129,6 @@ pub struct Member<M> {
     own: Own,
     now: Instant,
     journal: Journal,
-    fragments: Fragments,
     tickets: Tickets,
     waiting: Waiting,
     /// What the host was told last.
@@ -142,27 +142,79 @@ impl<M: Mode> Member<M> {
     /// [`RecoverError`]. The files are unchanged.
     pub fn recover(
         now: Now,
-        start: Start<M::State, M::Keys>,
+        mut start: Start<M::State, M::Keys>,
         files: [&[u8]; 2],
     ) -> Result<Self, RecoverError> {
+        let (own, found, seed) = Self::prepare(now, &mut start, files)?;
+        let mut member = Self::assemble(now, (own, &found), seed, start.state);
+        member.mode.recover(now, &member.own, found.records)?;
+        Ok(member)
+    }
+
+    /// As [`recover`](Self::recover), for a member in a `static`. In an optimised build it is made in its place, so the stack of a board
+    /// need not hold it. What the place holds is never dropped.
+    ///
+    /// # Errors
+    /// As [`recover`](Self::recover).
+    pub fn recover_in<'a>(
+        place: &'a mut MaybeUninit<Self>,
+        now: Now,
+        start: Start<M::State, M::Keys>,
+        files: [&[u8]; 2],
+    ) -> Result<&'a mut Self, RecoverError> {
+        let (member, records) = Self::new_in(place, now, start, files)?;
+        crate::bounded::apart(|| member.mode.recover(now, &member.own, records))?;
+        Ok(member)
+    }
+
+    #[inline(never)]
+    fn new_in<'a, 'b>(
+        place: &'a mut MaybeUninit<Self>,
+        now: Now,
+        mut start: Start<M::State, M::Keys>,
+        files: [&'b [u8]; 2],
+    ) -> Result<(&'a mut Self, Records<'b>), RecoverError> {
+        let (own, found, seed) = Self::prepare(now, &mut start, files)?;
+        Ok((Self::put(place, now, (own, &found), seed, start), found.records))
+    }
+
+    #[inline(never)]
+    fn put<'a>(
+        place: &'a mut MaybeUninit<Self>,
+        now: Now,
+        own: (Own, &Found<'_>),
+        seed: M::Seed,
+        start: Start<M::State, M::Keys>,
+    ) -> &'a mut Self {
+        place.write(Self::assemble(now, own, seed, start.state))
+    }
+
+    #[inline(never)]
+    fn prepare<'a>(
+        now: Now,
+        start: &mut Start<M::State, M::Keys>,
+        files: [&'a [u8]; 2],
+    ) -> Result<(Own, Found<'a>, M::Seed), RecoverError> {
+        config::check_backend::<M>();
         start.config.check()?;
-        let found = records::read(files)?;
-        let own = Own::new(start.config, (start.node, M::NUMBER), start.random, found.records)?;
-        Ok(Self {
-            mode: M::recover(
-                now,
-                &own,
-                (encoded::Encoded::new(start.state), start.keys),
-                found.records,
-            )?,
-            journal: Journal::new(&own, &found),
+        start.state.set_rules_number(config::RULES);
+        let (found, me) = (records::read(files)?, (start.node, M::NUMBER, M::CAPACITIES));
+        let own = Own::new(start.config.clone(), me, start.random, found.records)?;
+        let seed = M::prepare(now, &own, start.keys.take(), found.records)?;
+        Ok((own, found, seed))
+    }
+
+    #[inline(always)]
+    fn assemble(now: Now, (own, found): (Own, &Found<'_>), seed: M::Seed, state: M::State) -> Self {
+        Self {
+            mode: M::assemble(&own, seed, encoded::Encoded::new(state)),
+            journal: Journal::new(&own, found),
             tickets: Tickets::new(own.run.number),
             own,
             now: now.mono,
-            fragments: Fragments::default(),
             waiting: Waiting::default(),
             status: Status::Starting,
-        })
+        }
     }
 
     /// Whether the member takes part.

@@ -1,7 +1,7 @@
 //! What differs between the kinds of members, and what each kind may use in a step.
 
 use super::encoded::{Command, Encoded};
-use super::frames::Encoding;
+use super::frames::{Encoding, Fragment};
 use super::journal::{Journal, Written};
 use super::records::{Kind, Records};
 use super::requests::{Caller, Reply};
@@ -38,12 +38,31 @@ pub(super) trait Drive<S: State, K>: Sized {
     /// Names the modes in frames and files.
     const NUMBER: u8;
 
-    fn recover(
+    /// A digest of the inline capacities on which the replicated state or the messages depend.
+    const CAPACITIES: u64;
+
+    /// The small parts whose making can fail.
+    type Seed;
+
+    /// A message that has come in fragments.
+    type Message: core::ops::Deref<Target = [u8]>;
+
+    fn prepare(
         now: Now,
         own: &Own,
-        first: (Encoded<S>, Option<K>),
+        keys: Option<K>,
         records: Records<'_>,
-    ) -> Result<Self, RecoverError>;
+    ) -> Result<Self::Seed, RecoverError>;
+
+    /// A member that has read no log yet. This and the constructors that it calls are always inlined, cannot fail, and borrow nothing
+    /// that they make. So the optimiser writes the fields straight to their place, and no empty buffer passes through the stack.
+    fn assemble(own: &Own, seed: Self::Seed, state: Encoded<S>) -> Self;
+
+    /// Continues from the records, in place.
+    fn recover(&mut self, now: Now, own: &Own, records: Records<'_>) -> Result<(), RecoverError>;
+
+    /// Takes a fragment, and returns the message that it completes.
+    fn gather(&mut self, from: NodeId, fragment: Fragment, bytes: &[u8]) -> Option<Self::Message>;
     /// Writes the records from which [`recover`](Self::recover) makes the present state.
     fn image(&mut self, cx: &mut Context<'_>);
     fn synced(&mut self, written: &Written, cx: &mut Context<'_>);
@@ -93,6 +112,14 @@ pub(super) trait Drive<S: State, K>: Sized {
     }
 }
 
+/// Adds capacities to [`Drive::CAPACITIES`]. With an allocator that is zero.
+pub(super) const fn capacities(mut digest: u64, mut all: &[usize]) -> u64 {
+    while let ([first, rest @ ..], true) = (all, crate::limits::IS_INLINE) {
+        (digest, all) = ((digest ^ *first as u64).wrapping_mul(0x0100_0000_01b3), rest);
+    }
+    digest
+}
+
 /// One start of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Run {
@@ -110,7 +137,8 @@ crate::impl_codec!(struct Run { incarnation, starts, number });
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Own {
     pub(super) config: Config,
-    /// The fingerprint of the configuration, and the number of the modes.
+    pub(super) fingerprint: u64,
+    /// That fingerprint with the capacities, and the number of the modes.
     pub(super) group: (u64, u8),
     pub(super) node: NodeId,
     pub(super) run: Run,
@@ -121,14 +149,15 @@ type Head = (u8, (u64, u8), NodeId, Run);
 impl Own {
     pub(super) fn new(
         config: Config,
-        (node, modes): (NodeId, u8),
+        (node, modes, capacities): (NodeId, u8, u64),
         random: u64,
         records: Records<'_>,
     ) -> Result<Self, RecoverError> {
         if config.degraded.is_some() && modes & MERGES == 0 {
             return Err(ConfigError::Unused.into());
         }
-        let (group, mut rng) = ((config.fingerprint(), modes), Rng::new(random));
+        let fingerprint = config.fingerprint();
+        let (group, mut rng) = ((fingerprint ^ capacities, modes), Rng::new(random));
         let (incarnation, starts) = match records.last::<Head>(Kind::Head)? {
             None => (Incarnation::new(rng.draw() >> 2).next(), 1),
             Some((format, ..)) if format != FORMAT => return Err(RecoverError::Unreadable),
@@ -138,6 +167,7 @@ impl Own {
         };
         Ok(Self {
             config,
+            fingerprint,
             group,
             node,
             run: Run { incarnation, starts, number: rng.draw() ^ starts },
@@ -156,13 +186,18 @@ pub(super) struct Context<'a> {
     pub(super) journal: &'a mut Journal,
     pub(super) waiting: &'a mut Waiting,
     pub(super) out: &'a mut dyn FnMut(Output),
+    /// Whether the step cannot be completed. Nothing leaves the member from then on, so no seal covers the step's records.
+    pub(super) has_halted: bool,
 }
 
 impl Context<'_> {
     pub(super) fn output(&mut self, output: Output) {
-        (self.out)(output);
+        if !self.has_halted {
+            (self.out)(output);
+        }
     }
 
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn event(&mut self, event: Event) {
         self.output(Output::Event(event));
     }

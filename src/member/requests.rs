@@ -10,13 +10,11 @@ use super::tickets::Ticket;
 use super::{Config, Keys, Output, PublicKey};
 use crate::bounded::List;
 use crate::id::{ClientId, Digest, NodeId};
-use crate::limits::by_backend;
+pub(super) use crate::limits::DECREE;
 use crate::{group, impl_codec};
 
 /// The most bytes of a critical command. The state of a council has all that wait, and must fit into a message.
 pub(super) const CRITICAL: usize = 8 << 10;
-/// The most bytes of a decree. A report is the longest.
-pub(super) const DECREE: usize = by_backend(8 << 10, 512) + 64 * group::WINDOW;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Attempt {

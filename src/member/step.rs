@@ -1,8 +1,8 @@
 //! A step of a member.
 
 use super::encoded::Command;
-use super::frames::{Fragments, Head};
-use super::mode::Context;
+use super::frames::{Fragment, Head};
+use super::mode::{Context, Run};
 use super::requests::{Ask, Caller, Reply};
 use super::tickets::{Admission, Tickets};
 use super::{Input, Member, Mode, Output, Status};
@@ -48,13 +48,14 @@ impl<M: Mode> Member<M> {
         input: Input<'_>,
         out: &mut dyn FnMut(Output),
     ) -> Result<(), Refused> {
-        let Self { mode, own, journal, fragments, tickets, waiting, status, .. } = self;
+        let Self { mode, own, journal, tickets, waiting, status, .. } = self;
         let cx = &mut Context {
             now: Now { mono: now.mono.max(self.now), ..now },
             own,
             journal,
             waiting,
             out,
+            has_halted: false,
         };
         match (input, *status) {
             (_, Status::Left | Status::Stopped(_)) => return Err(Refused::Stopped),
@@ -71,7 +72,7 @@ impl<M: Mode> Member<M> {
             // The senders repeat what arrives too early.
             (Input::Tick, _) | (_, Status::Starting) => {}
             (Input::Frame { from, bytes }, _) => {
-                if receive(mode, fragments, (from, bytes), cx).is_err() {
+                if receive(mode, (from, bytes), cx).is_err() {
                     cx.event(Event::Unheeded { from, why: Ignored::Malformed });
                 }
             }
@@ -89,7 +90,10 @@ impl<M: Mode> Member<M> {
             }
         }
         cx.finish(|cx| mode.image(cx));
-        if cx.journal.is_open() && *status != mode.status() {
+        if cx.has_halted {
+            *status = Status::Stopped(super::Stop::NoRoom);
+            (cx.out)(Output::Status(*status));
+        } else if cx.journal.is_open() && *status != mode.status() {
             *status = mode.status();
             if *status != Status::Running {
                 cx.give_up();
@@ -103,7 +107,7 @@ impl<M: Mode> Member<M> {
 /// Handles a frame.
 fn receive(
     mode: &mut impl Mode,
-    fragments: &mut Fragments,
+
     (from, mut bytes): (NodeId, &[u8]),
     cx: &mut Context<'_>,
 ) -> Result<(), Malformed> {
@@ -112,16 +116,26 @@ fn receive(
         _ if head.group != cx.own.group => cx.output(Output::Foreign(from)),
         _ if from == cx.own.node || bytes.len() > cx.own.config.frame => return Err(Malformed),
         None => _ = mode.hear((from, head.run), bytes, cx)?,
-        Some(fragment) => {
-            if let Some(message) = fragments.take(from, fragment, bytes) {
-                mode.hear((from, head.run), &message, cx)?;
-            }
-        }
+        Some(fragment) => receive_fragment(mode, (from, head.run), (fragment, bytes), cx)?,
+    }
+    Ok(())
+}
+
+#[inline(never)]
+fn receive_fragment(
+    mode: &mut impl Mode,
+    from: (NodeId, Run),
+    (fragment, bytes): (Fragment, &[u8]),
+    cx: &mut Context<'_>,
+) -> Result<(), Malformed> {
+    if let Some(message) = &mode.gather(from.0, fragment, bytes) {
+        mode.hear(from, message, cx)?;
     }
     Ok(())
 }
 
 /// Handles a client's request.
+#[cfg_attr(not(feature = "alloc"), inline(never))]
 fn serve(
     mode: &mut impl Mode,
     tickets: &mut Tickets,
@@ -132,7 +146,7 @@ fn serve(
     let from = Caller { address, attempt };
     let command = List::copy_of(bytes).filter(|it| it.len() <= cx.own.config.longest_command());
     match (ask, ask.ticket().map(|it| tickets.admit(attempt, it)), command) {
-        _ if group != cx.own.group.0 => cx.reply(from, Reply::Foreign),
+        _ if group != cx.own.fingerprint => cx.reply(from, Reply::Foreign),
         (Ask::Ticket, ..) => cx.reply(
             from,
             Reply::Ticket { ticket: tickets.issue(), is_degraded: mode.is_degraded() },

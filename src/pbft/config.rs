@@ -65,6 +65,8 @@ impl Config {
     /// positions (every 8 on a board).
     #[must_use]
     pub const fn lan(me: Slot, members: Members, boot: u64) -> Self {
+        #[expect(clippy::cast_possible_truncation, reason = "at most 256")]
+        let slots = SLOTS as u32;
         Self {
             me,
             members,
@@ -75,8 +77,8 @@ impl Config {
                 state: Digest::NULL,
                 stamp: crate::hlc::Stamp::ZERO,
             },
-            slots: if SLOTS < 256 { 16 } else { 256 },
-            interval: if SLOTS < 256 { 8 } else { 64 },
+            slots,
+            interval: if SLOTS < 256 { slots / 2 } else { 64 },
             timeout: Span::secs(1),
             turn: Some(Span::secs(60)),
             resend: Span::millis(100),

@@ -240,8 +240,12 @@ impl Pbft {
     /// [`ConfigError`] if the configuration is invalid.
     pub fn new(config: Config) -> Result<Self, ConfigError> {
         config.check()?;
+        Ok(Self::checked(config))
+    }
+
+    pub(crate) fn checked(config: Config) -> Self {
         let low = config.floor.index;
-        Ok(Self {
+        Self {
             now: Instant::ORIGIN,
             wall: None,
             measures_time: false,
@@ -282,7 +286,7 @@ impl Pbft {
             },
             stopped: None,
             config,
-        })
+        }
     }
 
     /// The view that this member is in or wants to enter.

@@ -82,9 +82,8 @@ impl Quorums<'_> {
 
 impl Raft {
     /// The same member in a group whose members may lie.
-    pub(crate) const fn among_liars(mut self) -> Self {
+    pub(crate) const fn expect_liars(&mut self) {
         self.liars = Liars::Some { contradicted: false, holds_more: false };
-        self
     }
 
     pub(crate) const fn has_liars(&self) -> bool {

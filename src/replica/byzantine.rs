@@ -14,15 +14,14 @@ use crate::time::{Instant, Now, Span};
 
 impl<S: StateMachine> Replica<S> {
     /// The same replica in a group whose members may lie. It takes snapshots only when it is told to.
-    pub(crate) fn among_liars(mut self) -> Self {
-        self.raft = self.raft.among_liars();
+    pub(crate) fn expect_liars(&mut self) {
+        self.raft.expect_liars();
         self.evicted = Some(Evicted::new());
         self.timestamps.ignore_marks();
         if S::MEASURES_TIME {
             // Higher timestamps are of entries that were replaced, perhaps by an opening that has stopped the time.
             self.clock.lower(self.last_stamp());
         }
-        self
     }
 
     pub(crate) fn take_contradiction(&mut self) -> bool {

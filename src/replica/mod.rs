@@ -274,8 +274,8 @@ impl<S: StateMachine> Replica<S> {
         Ok(place.insert(Self::with(raft, config.clock, config.roster, state)))
     }
 
-    #[inline]
-    fn with(raft: Raft, clock: hlc::Config, roster: roster::Config, state: S) -> Self {
+    #[inline(always)]
+    pub(crate) fn with(raft: Raft, clock: hlc::Config, roster: roster::Config, state: S) -> Self {
         Self {
             #[cfg(not(feature = "alloc"))]
             exists: Exists::Yes,

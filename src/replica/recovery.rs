@@ -114,6 +114,11 @@ impl<S: StateMachine> Replica<S> {
         self.raft.certify(entry);
     }
 
+    /// Gives another slot to a replica that has no log and has taken no step.
+    pub(crate) fn reseat(&mut self, raft: raft::Raft) {
+        self.raft = raft;
+    }
+
     fn replay_entries(
         &mut self,
         term: Term,

@@ -20,7 +20,7 @@ fn node_of(slot: Slot) -> NodeId {
 }
 
 /// A failure detector that suspects a silent member after half of the request timeout.
-pub(super) fn detector(config: &pbft::Config) -> Result<Detector, detector::ConfigError> {
+pub(crate) fn detector(config: &pbft::Config) -> Result<Detector, detector::ConfigError> {
     let (timeout, longest) = (config.timeout.divided(2), config.timeout);
     let lan = detector::Config::lan(node_of(config.me), Incarnation::new(config.boot));
     Detector::new(detector::Config { timeout, longest, ..lan })

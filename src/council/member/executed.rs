@@ -52,7 +52,7 @@ struct History {
 
 /// The executed requests of all clients.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-pub(super) struct Executed {
+pub(crate) struct Executed {
     clients: Map<ClientId, History, PLACES>,
 }
 

@@ -159,6 +159,9 @@ pub trait Host<S: StateMachine, P: Clone, Q> {
     }
     /// The present step has executed this request.
     fn executed(&mut self, _: &Council<S>, _name: Digest, _: Q) {}
+    /// Without an allocator: outputs of a step may be lost. The host must act as if it had crashed.
+    fn overflowed(&mut self) {}
+
     /// The host has all outputs of a step.
     fn stepped(&mut self, _: &Council<S>) {}
 

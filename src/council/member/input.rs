@@ -2,10 +2,12 @@
 
 use super::{CouncilMember, Host, Packet, Part, Payload, SignedRequest};
 use crate::bounded::Shared;
-use crate::certificates::{Checked, Kept, Signed, SignedNewView, SignedStable, SignedViewChange};
+use crate::certificates::{
+    Begun, Checked, Kept, Signed, SignedNewView, SignedStable, SignedViewChange,
+};
 use crate::council::Input;
 use crate::id::Slot;
-use crate::pbft::{Message, Phase, Vote};
+use crate::pbft::{Message, NewView, Phase, Verified, Vote};
 use crate::state_machine::StateMachine;
 use crate::time::Now;
 
@@ -48,6 +50,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     }
 
     /// Passes a message to the machine. If it is a proposal, its payload is written to the disk before any vote for it.
+    #[expect(clippy::needless_pass_by_value, reason = "no host needs the payload afterwards")]
     pub fn on_message(
         &mut self,
         now: Now,
@@ -59,15 +62,16 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             return;
         }
         let message = signed.verified();
-        let payload =
-            payload.filter(|it| self.is_proposal(signed.from, &signed.what) && self.is_valid(it));
-        let (Some(Payload { digest, bytes, decoded, .. }), Message::Vote(vote)) =
+        let payload = payload
+            .as_ref()
+            .filter(|it| self.is_proposal(signed.from, &signed.what) && self.is_valid(it));
+        let (Some(&Payload { digest, bytes, ref decoded, .. }), Message::Vote(vote)) =
             (payload, signed.what)
         else {
             self.feed(now, Input::Message { message, payload: None }, host);
             return;
         };
-        self.announce_twins(now, &decoded, host);
+        self.announce_twins(now, decoded, host);
         let input = Input::Message { message, payload: Some(&decoded.requests) };
         self.step_with_payload(now, input, (digest, vote.index, bytes), host);
         if self.council.payload(digest).is_some() {
@@ -96,9 +100,28 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         new_view: &Shared<Checked<SignedNewView<P>>>,
         host: &mut impl Host<S, P, Q>,
     ) {
-        if self.vault.keep_new_view(Shared::clone(new_view)) != Kept::Refused {
-            self.feed(now, Input::NewView(new_view.verified()), host);
+        if let Some(it) = self.keep_new_view(Shared::clone(new_view)) {
+            self.feed_new_view(now, &it, host);
         }
+    }
+
+    /// Stores a new-view message. Unless the vault refuses it, returns what the machine must get.
+    pub(crate) fn keep_new_view(
+        &mut self,
+        it: Shared<Checked<SignedNewView<P>>>,
+    ) -> Option<Signed<Begun, P>> {
+        let begun = it.alone();
+        (self.vault.keep_new_view(it) != Kept::Refused).then_some(begun)
+    }
+
+    pub(crate) fn feed_new_view(
+        &mut self,
+        now: Now,
+        it: &Signed<Begun, P>,
+        host: &mut impl Host<S, P, Q>,
+    ) {
+        let said = NewView { view: it.what.view, changes: &it.what.changes };
+        self.feed(now, Input::NewView(Verified::attest(it.from, said)), host);
     }
 
     /// Handles the proof of a stable checkpoint.

@@ -25,6 +25,7 @@ mod requests;
 mod states;
 mod step;
 
+pub(crate) use detection::detector;
 pub use executed::LastRequest;
 pub use host::{
     CheckedRequest, Decoded, Host, Packet, Payload, PayloadBytes, Record, SignedRequest, Sizes,
@@ -38,7 +39,7 @@ use super::{Council, Input};
 use crate::bounded::{List, Map};
 use crate::certificates::{SignedStable, Vault};
 use crate::id::{ClientId, Digest, Index, Members, Slot};
-use crate::limits::{COUNCIL_STATE, MOST, REQUESTS, inline};
+use crate::limits::{COUNCIL_STATE, IS_INLINE, MOST, REQUESTS, inline};
 use crate::machine::Machine;
 use crate::membership::{Detector, detector};
 use crate::pbft::Checkpoint;
@@ -55,8 +56,12 @@ const WINDOWS: usize = 4;
 
 /// The window of a council that governs a Raft log. Without an allocator, a member has room for no larger one.
 pub const SHORT_WINDOW: u32 = 4;
-const PAYLOADS: usize = inline((MOST.members + 3) * SHORT_WINDOW as usize);
-const STATES: usize = inline(SHORT_WINDOW as usize + MOST.members + 2);
+const PAYLOADS: usize = inline((MOST.members + 2) * SHORT_WINDOW as usize + 1);
+/// Without an allocator a state travels as one message, so none is kept for a member that fetches it.
+const STATES: usize = inline(SHORT_WINDOW as usize + 2);
+/// A client has one request, and a council has at most as many clients as sessions.
+const SIGNED: usize =
+    if IS_INLINE && MOST.sessions < 2 * REQUESTS { MOST.sessions } else { 2 * REQUESTS };
 
 pub(crate) type StateBytes = List<u8, COUNCIL_STATE>;
 
@@ -72,7 +77,7 @@ pub struct CouncilMember<S: StateMachine, P, Q> {
     /// How many payloads were written to the log since its last full image.
     logged: usize,
     /// The newest waiting request of each client, with the digest by which the machine knows it.
-    requests: Map<ClientId, (Digest, Q), { 2 * REQUESTS }>,
+    requests: Map<ClientId, (Digest, Q), SIGNED>,
     overflow: Overflow<S::Command, Q>,
     executed: Executed,
     /// The states from the last but one stable checkpoint on, durable or being written, for members that lack
@@ -99,9 +104,27 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// # Errors
     /// If the council's timeout is too short for a failure detector.
     pub fn new(council: Council<S>, sizes: Sizes) -> Result<Self, detector::ConfigError> {
-        Ok(Self {
-            detector: detection::detector(council.pbft().config())?,
-            vault: Vault::new(council.pbft().config()),
+        let config = council.pbft().config().clone();
+        let mut member = Self::around(council, &config, detector(&config)?, sizes);
+        member.give_shares();
+        Ok(member)
+    }
+
+    pub(crate) fn give_shares(&mut self) {
+        self.vault.give_shares(self.council.pbft().config().members);
+    }
+
+    /// For a member that is made in its place. [`give_shares`](Self::give_shares) completes it there.
+    #[inline(always)]
+    pub(crate) fn around(
+        council: Council<S>,
+        config: &crate::pbft::Config,
+        detector: Detector,
+        sizes: Sizes,
+    ) -> Self {
+        Self {
+            detector,
+            vault: Vault::without_shares(config),
             council,
             sizes,
             payloads: Map::new(),
@@ -117,15 +140,16 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             served: Map::new(),
             fetch: None,
             slow: Members::NONE,
-        })
+        }
     }
 
     /// Takes the first step, and continues what was under way before a restart.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub fn begin(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
         self.sign_view_change(host.signer());
         self.feed(now, Input::Tick, host);
-        if let Some(new_view) = self.vault.new_view().cloned() {
-            self.feed(now, Input::NewView(new_view.verified()), host);
+        if let Some(new_view) = self.vault.new_view().map(|it| it.alone()) {
+            self.feed_new_view(now, &new_view, host);
         }
         let newest = self.states.values().next_back().map(|it| it.0);
         if let Some(checkpoint) = newest {

@@ -2,9 +2,10 @@
 
 use super::payloads::is_needed;
 use super::{CouncilMember, Host, Packet, Record, SignedRequest, StateBytes};
-use crate::bounded::Shared;
+use crate::bounded::{List, Shared, apart};
 use crate::certificates::{Sign, Vault};
 use crate::id::{Members, View};
+use crate::limits::MOST;
 use crate::pbft::{Checkpoint, Message, Output, Phase, Receipt, Vote, Write};
 use crate::state_machine::StateMachine;
 
@@ -31,7 +32,9 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             }
             Output::Want { value, .. } => drop(self.wanted.push(value.digest)),
             Output::Accuse(evidence) => {
-                self.vault.accusation(&evidence).into_iter().for_each(|it| host.accuse(it));
+                apart(|| {
+                    self.vault.accusation(&evidence).into_iter().for_each(|it| host.accuse(it));
+                });
             }
             Output::Left { next } => {
                 self.sign_view_change(host.signer());
@@ -84,6 +87,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     }
 
     /// Signs and stores this member's view-change message, if it has left a view.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn sign_view_change(&mut self, key: &impl Sign<P>) {
         let pbft = self.council.pbft();
         let Some(own) = pbft.view_change().filter(|it| it.view == pbft.view()) else { return };
@@ -97,6 +101,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// Signs and stores the new-view message, if this member is the primary and has just begun a view. This
     /// comes before the first write of the step. That write may be a full image, which already says that the
     /// view has begun, and no later write may survive a crash.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn sign_new_view(&mut self, key: &impl Sign<P>) {
         let pbft = self.council.pbft();
         let view = pbft.view();
@@ -110,8 +115,12 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             pbft.chosen().filter_map(|(slot, _)| self.vault.view_change(*slot).map(|it| &**it));
         // All view-change messages must be there. Others would reject an incomplete new-view message, and so
         // would this member after a restart.
-        let signed =
-            key.sign_new_view(view, chosen).filter(|it| it.changes.len() == pbft.chosen().count());
+        let chosen = List::<_, { MOST.members }>::first_of(chosen);
+        if chosen.len() != pbft.chosen().count() {
+            return;
+        }
+        let signed = key.sign_new_view(view, chosen.iter().copied());
+        drop(chosen);
         if let Some(signed) = signed {
             // Not refused, because only this member can begin this view.
             let _ = self.vault.keep_new_view(Shared::new(signed));

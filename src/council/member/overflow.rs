@@ -6,7 +6,10 @@
 use super::CheckedRequest;
 use crate::bounded::Tree;
 use crate::id::{ClientId, Slot};
-use crate::limits::MOST;
+use crate::limits::{IS_INLINE, MOST, REQUESTS};
+
+/// None are needed if the machine has room for all clients.
+const PLACES: usize = if IS_INLINE && MOST.sessions <= REQUESTS { 0 } else { MOST.sessions };
 
 /// Requests that a member has sent come first: they are its own, or its timer for them has expired once.
 type Place = (bool, u64);
@@ -17,12 +20,13 @@ type Sent<C, Q> = (Slot, CheckedRequest<C, Q>);
 /// The newest request of each client, for as many clients as a council can have.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Overflow<C, Q> {
-    waiting: Tree<Place, Sent<C, Q>, { MOST.sessions }>,
-    places: Tree<ClientId, Place, { MOST.sessions }>,
+    waiting: Tree<Place, Sent<C, Q>, PLACES>,
+    places: Tree<ClientId, Place, PLACES>,
     last_ticket: u64,
 }
 
 impl<C, Q> Overflow<C, Q> {
+    #[inline(always)]
     pub(super) const fn new() -> Self {
         Self { waiting: Tree::new(), places: Tree::new(), last_ticket: 0 }
     }

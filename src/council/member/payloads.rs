@@ -6,7 +6,7 @@ use super::{
 use crate::bounded::List;
 use crate::council::{Council, Input};
 use crate::id::{Digest, Index, Members, Slot};
-use crate::limits::SLOTS;
+use crate::limits::{IS_INLINE, SLOTS};
 use crate::state_machine::StateMachine;
 use crate::time::Now;
 
@@ -65,6 +65,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
 
     /// Gives the machine a proposal. The payload is written before the outputs, and kept only if the machine takes it.
     /// Returns whether the machine has accepted the input.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn step_with_payload(
         &mut self,
         now: Now,
@@ -73,19 +74,23 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         host: &mut impl Host<S, P, Q>,
     ) -> bool {
         let Some(is_new) = self.hold(digest, at, bytes, host) else { return false };
-        let outputs = self.transition(now, input, host);
-        let is_used = outputs.is_ok() && self.council.pbft().works_on(digest);
+        let mut outputs = super::step::Outputs::new();
+        let is_taken = self.transition(now, input, &mut outputs, host).is_ok();
+        let is_used = is_taken && self.council.pbft().works_on(digest);
         if is_new && is_used {
             self.write_payload(at, bytes, host);
         }
-        outputs.iter().for_each(|it| self.perform_all(now, it, host));
+        if is_taken {
+            self.perform_all(now, &outputs, host);
+        }
         if is_new && !is_used {
             self.payloads.remove(&digest);
         }
-        outputs.is_ok()
+        is_taken
     }
 
     /// Stores a payload that the machine is about to use. Returns whether it is new, or `None` if there is no room.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn hold(
         &mut self,
         digest: Digest,
@@ -110,10 +115,12 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// meanwhile.
     pub(super) fn make_room(&mut self, host: &mut impl Host<S, P, Q>) {
         let many = WINDOWS.saturating_mul(self.council.pbft().config().slots as usize);
-        if self.payloads.len().max(self.logged) >= many {
+        let before = self.payloads.len();
+        if before.max(self.logged) >= many {
             self.payloads.retain(|it, _| is_needed(&self.council, *it));
         }
-        if self.logged >= many {
+        // A restart must have room for all payloads of the log.
+        if self.logged >= many || (IS_INLINE && self.payloads.len() < before) {
             self.write_image(None, host);
         }
     }
@@ -127,6 +134,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// If this member is the primary of the next view: checks whether it has the payloads that the
     /// view-change messages claim, and requests the missing ones from the senders. It need not have a payload
     /// that `f + 1` members claim, because one of them is correct and will send it.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn fetch_claimed(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
         for slot in self.council.pbft().unsupplied().iter() {
             if !self.council.pbft().unsupplied().contains(slot) {
@@ -178,12 +186,13 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     }
 
     /// Gives the machine a payload that it needs. If the payload is not stored here, requests it from the others.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn load_payload(&mut self, now: Now, digest: Digest, host: &mut impl Host<S, P, Q>) {
-        let Some(decoded) = self.payloads.get(&digest).and_then(|it| host.decode(&it.1)) else {
+        let Some(decoded) = &self.payloads.get(&digest).and_then(|it| host.decode(&it.1)) else {
             let _ = self.missing.insert(digest, ());
             return self.request_missing(now, host);
         };
-        self.announce_twins(now, &decoded, host);
+        self.announce_twins(now, decoded, host);
         // Refused only by a machine that has stopped.
         let _ = self.step(now, Input::Payload { digest, requests: &decoded.requests }, host);
     }

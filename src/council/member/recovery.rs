@@ -1,9 +1,9 @@
 //! Restores a member from its records. The host gives those of the log in the order of their writing, and then the states.
 
 use super::{CouncilMember, LastRequest, SignedRequest};
-use crate::bounded::{List, Shared};
+use crate::bounded::{List, Shared, apart};
 use crate::certificates::{
-    Certificate, Rejected, Sign, SignedNewView, SignedPrepared, SignedStable, Verify,
+    Certificate, Checked, Rejected, Sign, SignedNewView, SignedPrepared, SignedStable, Verify,
 };
 use crate::codec::Malformed;
 use crate::id::{Digest, Index};
@@ -43,13 +43,18 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         self.executed.restore(last);
     }
 
-    /// Takes over the names of the requests that the council before has executed.
-    pub(crate) fn inherit(&mut self, former: &Self) {
-        self.executed = former.executed.clone();
+    /// The names of the executed requests, for the next council.
+    pub(crate) fn legacy(&self) -> super::Executed {
+        self.executed.clone()
+    }
+
+    pub(crate) fn inherit(&mut self, legacy: super::Executed) {
+        self.executed = legacy;
         self.executed.follow(self.council.clients());
     }
 
     /// Restores a write of the machine, and puts its signatures back into the vault.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub fn replay(
         &mut self,
         record: (Write, Option<Certificate<P>>, Option<SignedNewView<P>>),
@@ -76,10 +81,9 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
                 let it = verifier.check_stable(SignedStable { stable, certificate });
                 let _ = self.vault.keep_stable(it.map_err(ReplayError::Proof)?);
             }
-            (Write::Entered { view, .. }, _, Some(new_view)) => {
-                let it = verifier.check_new_view(new_view).map_err(ReplayError::Proof)?;
-                let _ = self.vault.keep_new_view(Shared::new(it));
-                self.vault.enter(view);
+            (Write::Entered { .. }, _, Some(it)) => {
+                apart(|| verifier.check_new_view(it).map(|it| self.replay_new_view(it)))
+                    .map_err(ReplayError::Proof)?;
             }
             (Write::Left { view }, ..) => {
                 // Now, because a later checkpoint removes the certificates that this message needs.
@@ -91,7 +95,15 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         Ok(())
     }
 
+    /// Restores the message that belongs to a [`Write::Entered`].
+    #[inline(always)]
+    pub(crate) fn replay_new_view(&mut self, it: Checked<SignedNewView<P>>) {
+        self.vault.enter(it.view);
+        let _ = self.vault.keep_new_view(Shared::new(it));
+    }
+
     /// Takes the stored states, and continues from the newest. That of the council's floor is among them.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub fn resume<B: AsRef<[u8]>>(
         &mut self,
         states: impl IntoIterator<Item = (Checkpoint, B)>,

@@ -110,6 +110,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     }
 
     /// Drops the request of a client, because it is outdated or the client's key has changed.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub fn drop_request(&mut self, now: Now, client: ClientId, host: &mut impl Host<S, P, Q>) {
         self.requests.remove(&client);
         self.overflow.remove(client);
@@ -137,6 +138,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     }
 
     /// Proposes the requests that wait, if this member is the primary and may. Returns whether it did.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn propose(&mut self, now: Now, host: &mut impl Host<S, P, Q>) -> bool {
         if self.gathers || !self.is_worth_a_position() {
             return false;

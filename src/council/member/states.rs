@@ -71,6 +71,7 @@ impl Fetch {
 
 impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// Requests the states from which this member could continue.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn request_states(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
         let wanted = List::<_, 2>::first_of(self.council.fetching());
         let timeout = self.council.pbft().config().timeout;
@@ -108,6 +109,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     }
 
     /// Handles a part: the length of the whole state, and the bytes.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub fn on_part(
         &mut self,
         now: Now,
@@ -160,6 +162,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     }
 
     /// Handles a whole state, which has the digest of the checkpoint.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub fn on_state(
         &mut self,
         now: Now,

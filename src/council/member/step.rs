@@ -1,17 +1,19 @@
 //! Steps the machine, and passes on its outputs and events.
 
 use super::{CouncilMember, Host, SignedRequest, StateBytes};
-use crate::bounded::List;
+use crate::bounded::{List, apart};
 use crate::council::{Input, Output};
 use crate::hlc::Stamp;
-use crate::limits::{REQUESTS, inline};
+use crate::limits::{MOST, REQUESTS, inline};
 use crate::machine::{Collect, Machine, Refused};
 use crate::pbft::Checkpoint;
 use crate::state_machine::StateMachine;
 use crate::time::Now;
 
-/// The outputs of a step.
-pub(super) type Outputs = List<Output, { inline(288) }>;
+/// The outputs of a step. Without an allocator there is room for the most of one step of the protocol, for a second pass over the window, and
+/// for the answers. [`Machine::max_outputs`] would take three times as much stack.
+pub(super) type Outputs =
+    List<Output, { inline(12 * super::SHORT_WINDOW as usize + REQUESTS + MOST.batch + 28) }>;
 
 impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// Steps the machine, then does what has become possible. Returns whether the machine accepted the input.
@@ -45,44 +47,51 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         }
     }
 
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn step(
         &mut self,
         now: Now,
         input: Input<'_, S::Command>,
         host: &mut impl Host<S, P, Q>,
     ) -> Result<(), Refused> {
-        let outputs = self.transition(now, input, host)?;
+        let mut outputs = Outputs::new();
+        self.transition(now, input, &mut outputs, host)?;
         self.perform_all(now, &outputs, host);
         Ok(())
     }
 
     /// Steps the machine. The caller must perform the outputs before the next step.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn transition(
         &mut self,
         now: Now,
         input: Input<'_, S::Command>,
+        outputs: &mut Outputs,
         host: &mut impl Host<S, P, Q>,
-    ) -> Result<Outputs, Refused> {
+    ) -> Result<(), Refused> {
         let restored = match input {
             Input::Restore { checkpoint, .. } => Some(checkpoint.stamp),
             _ => None,
         };
-        let (before, mut outputs) = (self.council.at().stamp, Outputs::new());
-        self.council.step(now, input, &mut Collect(&mut outputs, |it| host.event(it)))?;
+        let before = self.council.at().stamp;
+        self.council.step(now, input, &mut Collect(outputs, |it| host.event(it)))?;
         if restored.is_some() {
             self.executed.follow(self.council.clients());
         }
         self.note_executed(restored.unwrap_or(before), host);
-        Ok(outputs)
+        Ok(())
     }
 
     pub(super) fn perform_all(
         &mut self,
         now: Now,
-        outputs: &[Output],
+        outputs: &Outputs,
         host: &mut impl Host<S, P, Q>,
     ) {
-        for output in outputs {
+        if outputs.is_full() {
+            return host.overflowed();
+        }
+        for output in outputs.iter() {
             match *output {
                 Output::Pbft(output) => self.perform(output, host),
                 Output::Reply { client } => {
@@ -91,7 +100,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
                         host.answer(&self.council, client, name);
                     }
                 }
-                Output::Snapshot { index, stamp } => {
+                Output::Snapshot { index, stamp } => apart(|| {
                     let mut bytes = StateBytes::new();
                     if self.council.snapshot(&mut bytes).is_ok() {
                         self.keep_state(
@@ -104,7 +113,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
                             limit: crate::limits::COUNCIL_STATE.try_into().unwrap_or(u32::MAX),
                         });
                     }
-                }
+                }),
                 Output::Payload { digest, .. } => drop(self.wanted.push(digest)),
                 Output::Fetch(_) => self.request_missing(now, host),
             }

@@ -17,7 +17,7 @@ use crate::time::Span;
 const POINTS: usize = WINDOW.saturating_add(1);
 
 /// The most commands in a [`Decree::Batch`].
-pub const BATCHED: usize = REQUESTS / 16;
+pub const BATCHED: usize = REQUESTS.div_ceil(16);
 /// The most requests that an early report names beside the first.
 pub(in crate::group) const NAMED: usize = REQUESTS / 32;
 

@@ -6,7 +6,7 @@
 use crate::bounded::{List, Map};
 use crate::group::Checkpoint;
 use crate::id::Slot;
-use crate::limits::MOST;
+use crate::limits::{MOST, by_backend};
 
 type State = List<u8, { MOST.snapshot }>;
 
@@ -44,15 +44,16 @@ pub enum Next {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Copies {
     of: Option<Checkpoint>,
-    /// What each member has sent. None once its copy was whole.
-    received: Map<Slot, Option<State>, { MOST.members }>,
+    /// What each other member has sent. None once its copy was whole.
+    received: Map<Slot, Option<State>, { by_backend(MOST.members, MOST.members - 1) }>,
 }
 
 impl Copies {
     /// Takes chunks of this state only, or of none.
     pub fn want(&mut self, checkpoint: Option<Checkpoint>) {
         if self.of != checkpoint {
-            *self = Self { of: checkpoint, received: Map::new() };
+            self.of = checkpoint;
+            self.received.clear();
         }
     }
 

@@ -59,6 +59,7 @@ pub struct Wiring {
 impl Wiring {
     /// For this member of a council.
     #[must_use]
+    #[inline(always)]
     pub fn new(me: Slot, others: Members) -> Self {
         Self {
             me,

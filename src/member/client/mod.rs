@@ -178,6 +178,7 @@ impl<S: State> Client<S> {
     /// # Errors
     /// [`ConfigError`].
     pub fn new(config: &Config, random: u64) -> Result<Self, ConfigError> {
+        super::config::check_backend::<S>();
         config.check()?;
         let timeout = config.timeout.times(20).max(Span::secs(10));
         let own = Own {

@@ -5,7 +5,7 @@ use super::constitution::Constitution;
 use super::critical::Callers;
 use super::keyring::{Checked, Keyring, payload_digest, state_digest};
 use super::messages::Topic;
-use crate::bounded::Shared;
+use crate::bounded::{Shared, apart};
 use crate::certificates::{Accusation, Rejected, Sign, Signed, Verify};
 use crate::codec::{Codec, Malformed, decode_all};
 use crate::council::Council;
@@ -132,7 +132,7 @@ impl<K: Keys> Host<Constitution<K>, K::Proof, SignedDecree<K::Proof>> for Counci
         match record {
             Record::Image => self.cx.record(Kind::CouncilImage, encoding!(())),
             Record::Write(write, certificate, new_view) => {
-                self.cx.record(Kind::CouncilWrite, encoding!(write, certificate, new_view.cloned()))
+                self.cx.record(Kind::CouncilWrite, encoding!(write, certificate, new_view.is_some(); |sink| new_view.map_or(Ok(()), |it| it.encode(sink))))
             }
             Record::Payload(at, bytes) => {
                 self.cx.record(Kind::Payload, encoding!(at; |sink| sink.put(bytes)))
@@ -177,6 +177,10 @@ impl<K: Keys> Host<Constitution<K>, K::Proof, SignedDecree<K::Proof>> for Counci
         state.charter().is_outdated(client, sequence)
     }
 
+    fn overflowed(&mut self) {
+        self.cx.has_halted = true;
+    }
+
     fn has_voted(&self, member: Slot) -> bool {
         self.own.witness.has_voted(member)
     }
@@ -201,6 +205,7 @@ impl<K: Keys> Host<Constitution<K>, K::Proof, SignedDecree<K::Proof>> for Counci
 
 impl<S: State, K: Keys> Hybrid<S, K> {
     /// Checks a packet of another member of the present council, if that is worth it, and passes it on.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn hear_council(
         &mut self,
         from: Slot,
@@ -214,28 +219,15 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         member.note_heard(now, from, host);
         match subject {
             Subject::Message => self.hear_message(from, bytes, cx)?,
-            Subject::ViewChange => {
-                if let Some(it) = Some(decode_all(bytes)?)
-                    .filter(|it| member.wants(from, &Packet::ViewChange(it)))
-                {
-                    member.on_view_change(
-                        now,
-                        &Shared::new(host.own.ring.check_view_change(it).map_err(rejected)?),
-                        host,
-                    );
+            Subject::ViewChange => apart(|| {
+                let it = decode_all(bytes)?;
+                if member.wants(from, &Packet::ViewChange(&it)) {
+                    let it = host.own.ring.check_view_change(it).map_err(rejected)?;
+                    member.on_view_change(now, &Shared::new(it), host);
                 }
-            }
-            Subject::NewView => {
-                if let Some(it) =
-                    Some(decode_all(bytes)?).filter(|it| member.wants(from, &Packet::NewView(it)))
-                {
-                    member.on_new_view(
-                        now,
-                        &Shared::new(host.own.ring.check_new_view(it).map_err(rejected)?),
-                        host,
-                    );
-                }
-            }
+                Ok(())
+            })?,
+            Subject::NewView => self.hear_new_view(from, bytes, cx)?,
             Subject::Stable => {
                 if let Some(it) =
                     Some(decode_all(bytes)?).filter(|it| member.wants(from, &Packet::Stable(it)))
@@ -243,27 +235,22 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                     member.on_stable(now, host.own.ring.check_stable(it).map_err(rejected)?, host);
                 }
             }
-            Subject::Request => {
-                if let Some(it) =
-                    Some(decode_all(bytes)?).filter(|it| member.wants(from, &Packet::Request(it)))
-                {
+            Subject::Request => apart(|| {
+                let it = decode_all(bytes)?;
+                if self.council.wants(from, &Packet::Request(&it)) {
                     self.take_request(from, self.check_request(config, it).ok_or(Malformed)?, cx);
                 }
-            }
+                Ok(())
+            })?,
             Subject::Payload(digest)
                 if member.wants(from, &Packet::Payload(digest, [&[], bytes])) =>
             {
                 match Part::named(digest) {
                     Some(part) => member.on_part(now, from, part, bytes, host),
-                    None => member.on_payload(
-                        now,
-                        &host
-                            .own
-                            .ring
-                            .check_payload(config, (digest, bytes), |_| false)
-                            .ok_or(Malformed)?,
-                        host,
-                    ),
+                    None => apart(|| {
+                        let it = host.own.ring.check_payload(config, (digest, bytes), |_| false);
+                        it.as_ref().map(|it| member.on_payload(now, it, host)).ok_or(Malformed)
+                    })?,
                 }
             }
             Subject::State(at)
@@ -280,7 +267,30 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         Ok(())
     }
 
+    #[inline(never)]
+    fn hear_new_view(
+        &mut self,
+        from: Slot,
+        bytes: &[u8],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Malformed> {
+        // Only the vault holds the certificates during the step.
+        let begun = apart(|| {
+            let it = decode_all(bytes)?;
+            if !self.council.wants(from, &Packet::NewView(&it)) {
+                return Ok(None);
+            }
+            let it = self.host.ring.check_new_view(it).map_err(|_| Malformed)?;
+            Ok(self.council.keep_new_view(Shared::new(it)))
+        })?;
+        if let Some(it) = &begun {
+            self.council.feed_new_view(cx.now, it, &mut self.host.with(cx));
+        }
+        Ok(())
+    }
+
     /// Handles a vote, a checkpoint or a status. The payload of a proposal follows it.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn hear_message(
         &mut self,
         from: Slot,

@@ -73,6 +73,7 @@ impl<K: Keys> Surroundings<K> {
 }
 
 impl<S: State, K: Keys> Hybrid<S, K> {
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn serve_client(&mut self, from: Caller, bytes: &[u8], cx: &mut Context<'_>) {
         let (config, ring) = (&cx.own.config, &self.host.ring);
         let request = match decode_all::<SignedDecree<K::Proof>>(bytes) {
@@ -113,6 +114,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     }
 
     /// Sends a request of this member to all members of the council, itself included.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn submit_decree(
         &mut self,
         sequence: u64,

@@ -6,9 +6,9 @@
 use super::constitution::Constitution;
 use super::keyring::state_digest;
 use super::messages::Topic;
-use super::recovery::{new_council, new_group};
+use super::recovery::new_council;
 use super::{Hybrid, Phase};
-use crate::bounded::{List, Map, Ring};
+use crate::bounded::{List, Map, Ring, apart};
 use crate::certificates::SignedStable;
 use crate::codec::{Malformed, decode_all};
 use crate::council::Council;
@@ -17,8 +17,8 @@ use crate::group::wiring::{Governing, Wiring};
 use crate::id::{Index, NodeId};
 use crate::limits::{MOST, by_backend};
 use crate::member::mode::Context;
-use crate::member::records::{Kind, Records};
-use crate::member::{Config, Keys, PublicKey, RecoverError, State};
+use crate::member::records::Kind;
+use crate::member::{ConfigError, Keys, PublicKey, RecoverError, State, log};
 use crate::pbft::Statement;
 use crate::quorum;
 use crate::state_machine::StateMachine;
@@ -37,12 +37,8 @@ pub(super) struct End<P> {
 crate::impl_codec!(struct End<P> { proof, state });
 
 impl<P> End<P> {
-    pub(super) fn constitution<K: Keys>(
-        &self,
-        config: &Config,
-    ) -> Result<Constitution<K>, Malformed> {
-        let mut it = Constitution::new(config);
-        it.restore(Council::<Constitution<K>>::state_in(&self.state)?).map(|()| it)
+    pub(super) fn restore<K: Keys>(&self, into: &mut Constitution<K>) -> Result<(), Malformed> {
+        into.restore(Council::<Constitution<K>>::state_in(&self.state)?)
     }
 }
 
@@ -59,6 +55,7 @@ pub(super) struct Generations<P> {
 }
 
 impl<P> Generations<P> {
+    #[inline(always)]
     pub(super) const fn new(seated_in: u32) -> Self {
         Self { ends: Ring::new(), seated_in, joined_with: 0, pauses: Map::new() }
     }
@@ -103,15 +100,26 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         }
     }
 
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn hear_end(&mut self, bytes: &[u8], cx: &mut Context<'_>) -> Result<(), Malformed> {
-        let (end, ring) = (decode_all::<End<K::Proof>>(bytes)?, &self.host.ring);
-        let (next, SignedStable { stable, certificate }) =
-            (end.constitution::<K>(&cx.own.config)?, &end.proof);
+        let end = decode_all::<End<K::Proof>>(bytes)?;
+        if self.is_led_on_by(&end, cx)? {
+            self.enter(end, cx).map_err(|_| Malformed)?;
+        }
+        Ok(())
+    }
+
+    /// Whether an end is news for this member. Fails if it is, and lacks the signatures.
+    #[inline(never)]
+    fn is_led_on_by(&self, end: &End<K::Proof>, cx: &Context<'_>) -> Result<bool, Malformed> {
+        let (ring, SignedStable { stable, certificate }) = (&self.host.ring, &end.proof);
+        let mut next = Constitution::<K>::new(&cx.own.config);
+        end.restore(&mut next)?;
         let ended = next.charter().generation().checked_sub(1).ok_or(Malformed)?;
         let (contacts, has_seat) = (&cx.own.config.contacts, self.generation().is_some());
         let is_listed = next.slot_of(cx.own.node).is_some() && cx.own.node <= next.newest();
         if self.generation().map_or(!is_listed, |own| ended < own) {
-            return Ok(());
+            return Ok(false);
         }
         // Older contacts may have left long ago, and their keys may be anybody's.
         let are_newer =
@@ -136,10 +144,11 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         }) {
             return Err(Malformed);
         }
-        self.enter(end, cx).map_err(|_| Malformed)
+        Ok(true)
     }
 
     /// Goes on to the next council if this one has ended, and its last checkpoint is stable. Returns whether it did.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn follow_end(&mut self, cx: &mut Context<'_>) -> bool {
         let end = self.council.last_state().and_then(|(proof, state)| {
             Some(End { proof: proof.clone(), state: List::copy_of(state)? })
@@ -150,10 +159,9 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     /// Replaces the council by the one that follows an end.
     #[inline(never)]
     fn enter(&mut self, end: End<K::Proof>, cx: &mut Context<'_>) -> Result<(), RecoverError> {
-        let mut council = new_council::<K>(cx.own, Some(&end))?;
-        council.resume([(end.proof.stable.checkpoint, &*end.state)])?;
-        council.inherit(&self.council);
-        let next = council.council().state();
+        let mut next = Constitution::<K>::new(&cx.own.config);
+        end.restore(&mut next)?;
+        let seed = new_council(cx.own, &next, Some(end.proof.stable.checkpoint))?;
         if self.generation().is_none() {
             let (slot, charter) = (next.slot_of(cx.own.node).ok_or(Malformed)?, next.charter());
             if next.node_at(slot).and_then(|it| it.key) != Some(self.host.ring.keys.public()) {
@@ -166,21 +174,22 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             } else {
                 Index::ZERO
             };
-            let state = self.group.replica().state().clone();
-            self.group = new_group(
-                cx.now,
-                cx.own,
-                ((slot, since), charter.members()),
-                state,
-                Records::default(),
-            )?;
+            let raft = log::protocol(cx.own, (slot, since), charter.members())?;
+            self.group.reseat(raft).map_err(ConfigError::Hybrid)?;
+            self.group.doubt_time(cx.now);
             (self.host.ring.me, self.generations.seated_in) = (slot, charter.generation());
             self.record_seat(cx);
         }
         cx.record(Kind::End, encoding!(end));
-        self.generations.keep(end, next);
-        self.host.ring.follow(&council);
-        (self.wiring, self.council) = (Wiring::new(self.host.ring.me, council.others()), council);
+        let legacy = self.council.legacy();
+        apart(|| self.council = seed.assemble(cx.own));
+        self.council.give_shares();
+        // A correct member has made this state, and it was read above.
+        cx.has_halted |= self.council.resume([(end.proof.stable.checkpoint, &*end.state)]).is_err();
+        self.council.inherit(legacy);
+        self.generations.keep(end, &next);
+        self.host.ring.follow(&self.council);
+        apart(|| self.wiring = Wiring::new(self.host.ring.me, self.council.others()));
         self.council.write_image(None, &mut self.host.with(cx));
         self.phase = self.first_phase(cx.own.node);
         Ok(())

@@ -106,6 +106,7 @@ impl<K: Keys> Keyring<K> {
     }
 
     /// Decodes the requests of a payload, and shows each to `each`.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn decode_all(
         &self,
         config: &Config,
@@ -125,6 +126,7 @@ impl<K: Keys> Keyring<K> {
     }
 
     /// Compares a payload with its digest, and checks the requests in it that are not `known`.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn check_payload<'a>(
         &self,
         config: &Config,

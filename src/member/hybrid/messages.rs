@@ -87,14 +87,17 @@ impl<K: Keys> Constitution<K> {
 }
 
 /// Steps the group, and performs its outputs.
+#[cfg_attr(not(feature = "alloc"), inline(never))]
 pub(super) fn step_group<S: State, K: Keys>(
     group: &mut Group<Encoded<S>, HashOf<K>>,
     (nodes, errands): (&Constitution<K>, &mut Errands),
     input: Input<'_, Command, HashOf<K>>,
     cx: &mut Context<'_>,
 ) -> Result<(), Refused> {
-    let mut outputs = List::<_, { inline(41 * MOST.members + 167) }>::new();
+    // Room for the most outputs of two steps of the replica, and for the group's own. `max_outputs` would take four times as much stack.
+    let mut outputs = List::<_, { inline(11 * MOST.members + 47) }>::new();
     let result = group.step(cx.now, input, &mut Collect(&mut outputs, |it| cx.event(it)));
+    cx.has_halted |= outputs.is_full();
     for &output in outputs.iter() {
         match output {
             Output::Replica(replica::Output::Send { to, header }) => nodes.send(
@@ -171,6 +174,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     }
 
     /// Only a group that has stopped refuses these inputs.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn hear_group(
         &mut self,
         from: Slot,

@@ -12,17 +12,19 @@ mod messages;
 mod recovery;
 
 use super::encoded::{Command, Encoded};
-use super::frames::Encoding;
+use super::frames::{Encoding, Fragment, Fragments};
 use super::journal::Written;
-use super::mode::{Context, Drive, ForMerging, Own, Run};
+use super::mode::{Context, Drive, ForMerging, Own, Run, capacities};
 use super::records::Records;
 use super::requests::{Caller, SignedDecree};
 use super::{Keys, Mode, RecoverError, State, Status, Stop, keys::HashOf};
+use crate::bounded::List;
 use crate::codec::Malformed;
 use crate::council::member::{CouncilMember, Joining};
 use crate::group::wiring::{Governing, Wiring};
 use crate::group::{self, Group};
 use crate::id::{EntryId, Members, NodeId, Slot};
+use crate::limits::{MESSAGE, MOST, PAYLOAD, REPORTED, REQUESTS};
 use crate::machine::{Machine, Refused};
 use crate::replica::{self, Replica};
 use crate::time::{Instant, Now};
@@ -67,6 +69,7 @@ pub struct Hybrid<S: State, K: Keys> {
     group: Group<Encoded<S>, HashOf<K>>,
     council: CouncilOf<K>,
     wiring: Wiring,
+    fragments: Fragments,
     host: Surroundings<K>,
     generations: Generations<K::Proof>,
     phase: Phase,
@@ -166,13 +169,31 @@ impl<S: State, K: Keys> Hybrid<S, K> {
 impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
     const NUMBER: u8 = 2;
 
-    fn recover(
+    const CAPACITIES: u64 =
+        capacities(0, &[MESSAGE, MOST.batch, MOST.sessions, PAYLOAD, REPORTED, REQUESTS]);
+    type Seed = recovery::Seed<K>;
+    type Message = List<u8, MESSAGE>;
+
+    fn prepare(
         now: Now,
         own: &Own,
-        (state, keys): (Encoded<S>, Option<K>),
+        keys: Option<K>,
         records: Records<'_>,
-    ) -> Result<Self, RecoverError> {
-        Self::from_records(now, own, (state, keys.ok_or(super::ConfigError::Keys)?), records)
+    ) -> Result<Self::Seed, RecoverError> {
+        recovery::Seed::new(now, own, keys.ok_or(super::ConfigError::Keys)?, records)
+    }
+
+    #[inline(always)]
+    fn assemble(own: &Own, seed: Self::Seed, state: Encoded<S>) -> Self {
+        Self::around(own, seed, state)
+    }
+
+    fn recover(&mut self, now: Now, own: &Own, records: Records<'_>) -> Result<(), RecoverError> {
+        self.read(now, own, records)
+    }
+
+    fn gather(&mut self, from: NodeId, fragment: Fragment, bytes: &[u8]) -> Option<Self::Message> {
+        self.fragments.take(from, fragment, bytes)
     }
 
     fn image(&mut self, cx: &mut Context<'_>) {

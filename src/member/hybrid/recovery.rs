@@ -7,39 +7,64 @@ use super::generations::{End, Generations};
 use super::keyring::{Keyring, payload_digest};
 use super::messages::Errands;
 use super::{CouncilOf, Hybrid, Phase};
-use crate::certificates::Bounds;
+use crate::bounded::apart;
+use crate::certificates::{Bounds, Verify};
 use crate::codec::{Codec, Malformed, decode_all};
-use crate::council::member::{SHORT_WINDOW, Sizes};
+use crate::council::member::{SHORT_WINDOW, Sizes, detector};
 use crate::council::{self, Council};
 use crate::group::wiring::{Governing, Wiring};
 use crate::group::{self, Group};
-use crate::id::{Index, Members, Slot};
-use crate::limits::{MESSAGE, MOST, PAYLOAD};
-use crate::member::config::slot_among;
+use crate::id::{Index, Slot};
+use crate::limits::{MESSAGE, MOST, PAYLOAD, PROOF, by_backend};
+use crate::member::config::{require, slot_among};
 use crate::member::encoded::Encoded;
-use crate::member::keys::HashOf;
+use crate::member::frames::Fragments;
 use crate::member::mode::{Context, Own};
 use crate::member::records::{Kind, Records};
 use crate::member::requests::{DECREE, identity};
 use crate::member::{Config, ConfigError, Keys, RecoverError, State, log};
+use crate::membership::Detector;
 use crate::pbft::{self, Checkpoint, Scope};
+use crate::raft::Raft;
 use crate::time::{Instant, Now, Span};
 
 /// A part of a state takes a round trip. A longer one would overflow the receive buffer of a socket.
 pub(super) fn sizes(config: &Config) -> Sizes {
-    let part = config.frame.saturating_mul(64).min(2 * PAYLOAD).min(MESSAGE / 2);
+    let part = config.frame.saturating_mul(64).min(by_backend(2 * PAYLOAD, MESSAGE / 2));
     Sizes { payload: DECREE.saturating_add(config.frame).min(PAYLOAD), part, whole: part }
+}
+
+/// The small parts of the member of a council.
+pub(super) struct CouncilSeed {
+    config: council::Config,
+
+    detector: Detector,
+    sizes: Sizes,
+}
+
+impl CouncilSeed {
+    /// Its state is that of the founding, until it resumes.
+    #[inline(always)]
+    pub(super) fn assemble<K: Keys>(self, own: &Own) -> CouncilOf<K> {
+        let state = Constitution::new(&own.config);
+        let Self { config, detector, sizes } = self;
+        let mut member = CouncilOf::around(
+            Council::around(config.clone(), state),
+            &config.pbft,
+            detector,
+            sizes,
+        );
+        member.gathers = true;
+        member
+    }
 }
 
 /// The member of the first council, or of the one that follows an end. For a node outside it, this only holds the charter.
 pub(super) fn new_council<K: Keys>(
     own: &Own,
-    after: Option<&End<K::Proof>>,
-) -> Result<CouncilOf<K>, RecoverError> {
-    let state = after.map_or_else(
-        || Ok(Constitution::<K>::new(&own.config)),
-        |it| it.constitution(&own.config),
-    )?;
+    state: &Constitution<K>,
+    floor: Option<Checkpoint>,
+) -> Result<CouncilSeed, RecoverError> {
     let (members, timeout) =
         (state.charter().members(), own.config.timeout.times(2).max(Span::secs(1)));
     let me = state
@@ -49,7 +74,7 @@ pub(super) fn new_council<K: Keys>(
         .ok_or(Malformed)?;
     let lan = pbft::Config::lan(me, members, own.run.starts);
     let pbft = pbft::Config {
-        floor: after.map_or(lan.floor, |it| it.proof.stable.checkpoint),
+        floor: floor.unwrap_or(lan.floor),
         slots: SHORT_WINDOW,
         interval: group::council_interval(),
         timeout,
@@ -60,29 +85,9 @@ pub(super) fn new_council<K: Keys>(
     let clock = crate::hlc::Config { max_offset: pbft.max_offset, reserve: None };
     let config =
         council::Config { pbft, clock, epoch: state.charter().generation(), depth: SHORT_WINDOW };
-    let council = Council::new(config, state)
-        .map_err(|_| ConfigError::Hybrid(group::ConfigError::TooFewMembers))?;
-    let mut member =
-        CouncilOf::new(council, sizes(&own.config)).map_err(|_| ConfigError::Timeout)?;
-    member.gathers = true;
-    Ok(member)
-}
-
-pub(super) fn new_group<S: State, K: Keys>(
-    now: Now,
-    own: &Own,
-    (seat, members): ((Slot, Index), Members),
-    state: Encoded<S>,
-    records: Records<'_>,
-) -> Result<Group<Encoded<S>, HashOf<K>>, RecoverError> {
-    let replica =
-        log::recover(log::config(own, seat, members), state, log::base(records), records)?;
-    let newer = log::snapshots(records)
-        .last()
-        .filter(|it| it.0.boundary.index > replica.raft().log().start().index);
-    // The wall clock may have been set while the member was down.
-    let group = Group::new(replica).map_err(ConfigError::Hybrid)?.with_time_in_doubt(now);
-    Ok(newer.iter().fold(group, |group, it| group.with_snapshot(it.1)))
+    config.pbft.check().map_err(|_| ConfigError::Hybrid(group::ConfigError::TooFewMembers))?;
+    let detector = detector(&config.pbft).map_err(|_| ConfigError::Timeout)?;
+    Ok(CouncilSeed { config, detector, sizes: sizes(&own.config) })
 }
 
 const fn bounds_of(config: &pbft::Config) -> Bounds {
@@ -98,6 +103,7 @@ impl<K: Keys> Keyring<K> {
     }
 }
 
+#[cfg_attr(not(feature = "alloc"), inline(never))]
 fn replay<K: Keys>(
     member: &mut CouncilOf<K>,
     ring: &Keyring<K>,
@@ -114,8 +120,16 @@ fn replay<K: Keys>(
             member.replay_executed(Codec::decode(&mut bytes)?);
         }
     }
-    for bytes in log.of(Kind::CouncilWrite) {
-        member.replay(decode_all(bytes)?, ring, ring).map_err(|_| Malformed)?;
+    for mut bytes in log.of(Kind::CouncilWrite) {
+        let (write, certificate, has_new_view): (_, _, bool) = Codec::decode(&mut bytes)?;
+        apart(|| member.replay((write, certificate, None), ring, ring)).map_err(|_| Malformed)?;
+        if has_new_view {
+            apart(|| {
+                let Ok(it) = Codec::decode(&mut bytes) else { return Err(Malformed) };
+                apart(|| ring.check_new_view(it).map(|it| member.replay_new_view(it)))
+                    .map_err(|_| Malformed)
+            })?;
+        }
     }
     let states = records
         .of(Kind::CouncilState)
@@ -126,23 +140,28 @@ fn replay<K: Keys>(
         .resume(floor.map(|it| (it.proof.stable.checkpoint, &*it.state)).into_iter().chain(recent))
 }
 
-impl<S: State, K: Keys> Hybrid<S, K> {
-    pub(super) fn from_records(
+pub(in crate::member) struct Seed<K> {
+    council: CouncilSeed,
+    raft: Raft,
+    ring: Keyring<K>,
+    /// As [`Generations::seated_in`], if the node has a seat.
+    seated_in: Option<u32>,
+}
+
+impl<K: Keys> Seed<K> {
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    pub(super) fn new(
         now: Now,
         own: &Own,
-        (state, keys): (Encoded<S>, K),
+        keys: K,
         records: Records<'_>,
     ) -> Result<Self, RecoverError> {
         let config = &own.config;
-        const {
-            assert!(
-                DECREE + 256 <= PAYLOAD,
-                "a report must fit into a payload; lower QUORATE_ENTRIES"
-            );
-        };
+        require("QUORATE_PROOF", PROOF, size_of::<K::Proof>())?;
         config.check_keys()?;
         now.wall.ok_or(RecoverError::NoWallClock)?;
         let limits = config.limits();
+        require("QUORATE_ENTRIES", MOST.entries, limits.entries_for_group())?;
         // A group accepts some shorter logs, but may stall with them.
         if limits.runs < 16 || limits.entries < limits.entries_for_group() {
             return Err(ConfigError::Hybrid(group::ConfigError::LogTooShort).into());
@@ -155,17 +174,16 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         let seat = records
             .last(Kind::Seat)?
             .or(slot_among(&config.founders, own.node).map(|it| (it, Index::ZERO, 0)));
-        let (me, since, seated_in) = seat.unwrap_or((Slot::new(0), Index::ZERO, 0));
-        let mut generations = Generations::new(seated_in);
-        for bytes in records.of(Kind::End) {
-            let end = decode_all::<End<K::Proof>>(bytes)?;
-            let next = end.constitution::<K>(config)?;
-            generations.keep(end, &next);
-        }
-        let floor = generations.ends.last().map(|it| &it.2);
-        let mut council = new_council::<K>(own, floor)?;
-        let (first, bounds) =
-            (council.council().state(), bounds_of(council.council().pbft().config()));
+        let (me, since, _) = seat.unwrap_or((Slot::new(0), Index::ZERO, 0));
+        let mut first = Constitution::<K>::new(config);
+        let floor = records.of(Kind::End).last().map(|bytes| {
+            apart(|| {
+                let end = decode_all::<End<K::Proof>>(bytes)?;
+                end.restore(&mut first).map(|()| end.proof.stable.checkpoint)
+            })
+        });
+        let council = new_council(own, &first, floor.transpose()?)?;
+        let bounds = bounds_of(&council.config.pbft);
         let scope = Scope {
             group: config.group,
             configuration: identity::<K>(config),
@@ -176,22 +194,73 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         if ring.nodes.iter().any(|it| it.id == own.node && it.key != Some(ring.keys.public())) {
             return Err(ConfigError::Keys.into());
         }
-        replay(&mut council, &ring, floor, records.after(Kind::End))?;
-        let witness = records.of(Kind::Witness).map(decode_all).collect::<Result<_, _>>()?;
-        let mut it = Self {
-            group: new_group(now, own, ((me, since), bounds.members), state, records)?,
-            wiring: Wiring::new(me, council.others()),
-            council,
-            host: Surroundings { ring, witness, callers: Callers::default() },
-            generations,
-            phase: Phase::Outside(Instant::ORIGIN),
-            has_joined: records.last::<()>(Kind::Joined)?.is_some(),
+        let raft = log::protocol(own, (me, since), bounds.members)?;
+        Ok(Self { council, raft, ring, seated_in: seat.map(|it| it.2) })
+    }
+}
+
+impl<S: State, K: Keys> Hybrid<S, K> {
+    #[inline(always)]
+    pub(super) fn around(
+        own: &Own,
+        Seed { council, raft, ring, seated_in }: Seed<K>,
+        state: Encoded<S>,
+    ) -> Self {
+        let (me, members) = (ring.me, ring.bounds.members);
+        Self {
+            wiring: Wiring::new(me, members.without(council.config.pbft.me)),
+            host: Surroundings {
+                ring,
+                witness: core::iter::empty().collect(),
+                callers: Callers::default(),
+            },
+            generations: Generations::new(seated_in.unwrap_or(0)),
+            phase: seated_in.map_or(Phase::Outside(Instant::ORIGIN), |_| Phase::Beginning(0)),
+            has_joined: false,
             errands: Errands::default(),
-        };
-        if seat.is_some() {
-            it.phase = it.first_phase(own.node);
+            fragments: Fragments::new(),
+            group: Group::around(log::replica(raft, state), members, me),
+            council: council.assemble(own),
         }
-        Ok(it)
+    }
+
+    #[inline(never)]
+    fn read_ends(&mut self, config: &Config, records: Records<'_>) -> Result<(), Malformed> {
+        for bytes in records.of(Kind::End) {
+            let end = decode_all::<End<K::Proof>>(bytes)?;
+            let mut next = Constitution::<K>::new(config);
+            end.restore(&mut next)?;
+            self.generations.keep(end, &next);
+        }
+        Ok(())
+    }
+
+    pub(super) fn read(
+        &mut self,
+        now: Now,
+        own: &Own,
+        records: Records<'_>,
+    ) -> Result<(), RecoverError> {
+        self.read_ends(&own.config, records)?;
+        self.council.give_shares();
+        let floor = self.generations.ends.last().map(|it| &it.2);
+        replay(&mut self.council, &self.host.ring, floor, records.after(Kind::End))?;
+        self.host.witness =
+            apart(|| records.of(Kind::Witness).map(decode_all).collect::<Result<_, _>>())?;
+        log::recover(self.group.replica_mut(), log::base(records), records)?;
+        self.group.found().map_err(ConfigError::Hybrid)?;
+        // The wall clock may have been set while the member was down.
+        self.group.doubt_time(now);
+        let start = self.group.replica().raft().log().start().index;
+        if let Some(newer) = log::snapshots(records).last().filter(|it| it.0.boundary.index > start)
+        {
+            apart(|| self.group.hold_snapshot(newer.1));
+        }
+        self.has_joined = records.last::<()>(Kind::Joined)?.is_some();
+        if self.generation().is_some() {
+            self.phase = self.first_phase(own.node);
+        }
+        Ok(())
     }
 
     pub(super) fn record_seat(&self, cx: &mut Context<'_>) {

@@ -231,8 +231,12 @@ impl<S: State> Raft<S> {
             Verdict::Refused(Objection::Refused(refusal)) => self.end(End::after(refusal), cx),
             // The fault is another node's, so this founder asks anew, as after a restart.
             Verdict::Refused(Objection::Unnamed) => {
-                self.gate =
-                    Self::open_gate(cx.own, self.gate.kept().clone(), &self.book, &self.replica);
+                self.gate = super::recovery::open_gate(
+                    cx.own,
+                    self.gate.kept().clone(),
+                    &self.book,
+                    self.replica.raft(),
+                );
                 self.phase = Phase::Introducing(Quarantine::Begins);
                 self.answers.clear();
                 self.links.close();

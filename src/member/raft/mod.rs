@@ -7,7 +7,7 @@ mod recovery;
 mod roster;
 
 use super::encoded::{Command, Encoded};
-use super::frames::Encoding;
+use super::frames::{Encoding, Fragment, Fragments};
 use super::journal::Written;
 use super::mode::{Context, Drive, ForMerging, Own, Run};
 use super::records::{Kind, Records};
@@ -15,7 +15,7 @@ use super::{ConfigError, Mode, NoKeys, RecoverError, State, Status, Stop, log};
 use crate::bounded::{List, Map};
 use crate::codec::{Codec, Malformed};
 use crate::id::{EntryId, Index, NodeId, Slot};
-use crate::limits::{MOST, inline};
+use crate::limits::{MOST, RAFT_MESSAGE, inline};
 use crate::machine::{Collect, Machine, Refused};
 use crate::membership::gate::{
     self, ABSENT, Book, Compared, Description, Fit, Gate, Quarantine, Refusal,
@@ -45,6 +45,7 @@ pub struct Raft<S: State> {
     book: Book<()>,
     compared: Compared,
     links: Links,
+    fragments: Fragments<RAFT_MESSAGE>,
     /// The seal of the last record that others would rely on, and the challenges and introductions whose replies wait for it.
     promise: u64,
     challenges: Map<NodeId, Token, { MOST.members }>,
@@ -174,12 +175,16 @@ impl<S: State> Raft<S> {
 impl<S: State> Drive<S, NoKeys> for Raft<S> {
     const NUMBER: u8 = 1;
 
-    fn recover(
-        now: Now,
+    const CAPACITIES: u64 = 0;
+    type Seed = recovery::Seed;
+    type Message = List<u8, RAFT_MESSAGE>;
+
+    fn prepare(
+        _: Now,
         own: &Own,
-        (state, _): (Encoded<S>, Option<NoKeys>),
+        _: Option<NoKeys>,
         records: Records<'_>,
-    ) -> Result<Self, RecoverError> {
+    ) -> Result<Self::Seed, RecoverError> {
         let config = &own.config;
         if config.operator.is_some()
             || !config.clients.is_empty()
@@ -187,7 +192,20 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
         {
             return Err(ConfigError::Unused.into());
         }
-        Self::from_records(now, own, state, records)
+        recovery::Seed::new(own, records)
+    }
+
+    #[inline(always)]
+    fn assemble(_: &Own, seed: Self::Seed, state: Encoded<S>) -> Self {
+        Self::around(seed, state)
+    }
+
+    fn recover(&mut self, now: Now, own: &Own, records: Records<'_>) -> Result<(), RecoverError> {
+        self.read(now, own, records)
+    }
+
+    fn gather(&mut self, from: NodeId, fragment: Fragment, bytes: &[u8]) -> Option<Self::Message> {
+        self.fragments.take(from, fragment, bytes)
     }
 
     fn image(&mut self, cx: &mut Context<'_>) {

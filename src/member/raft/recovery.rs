@@ -3,9 +3,11 @@
 use super::links::Links;
 use super::{Phase, Raft};
 use crate::bounded::{List, Map};
+use crate::codec::Malformed;
 use crate::id::{EntryId, Index, Slot};
 use crate::member::config::slot_among;
 use crate::member::encoded::Encoded;
+use crate::member::frames::Fragments;
 use crate::member::mode::{Own, Run};
 use crate::member::records::{Kind, Records};
 use crate::member::{Config, RecoverError, State, log};
@@ -13,8 +15,8 @@ use crate::membership::gate::{
     self, Book, Compared, Description, Entry, Gate, Kept, Page, Quarantine,
 };
 use crate::membership::roster::MemberId;
-use crate::replica::Replica;
-use crate::time::Now;
+use crate::raft;
+use crate::time::{Instant, Now};
 
 fn page_of_founders(config: &Config) -> Page<()> {
     let mut page = Page { belong: config.founding_slots(), ..Page::default() };
@@ -33,13 +35,15 @@ fn page_of_founders(config: &Config) -> Page<()> {
     page
 }
 
-impl<S: State> Raft<S> {
-    pub(super) fn from_records(
-        now: Now,
-        own: &Own,
-        state: Encoded<S>,
-        records: Records<'_>,
-    ) -> Result<Self, RecoverError> {
+pub(in crate::member) struct Seed {
+    raft: raft::Raft,
+    book: Book<()>,
+    gate: Gate,
+    phase: Phase,
+}
+
+impl Seed {
+    pub(super) fn new(own: &Own, records: Records<'_>) -> Result<Self, RecoverError> {
         let as_founder = || {
             Some((
                 slot_among(&own.config.founders, own.node)?,
@@ -55,72 +59,82 @@ impl<S: State> Raft<S> {
         };
         // Without a seat the replica only holds the first state, and takes no step.
         let (slot, since, page) = seat.unwrap_or((Slot::new(0), Index::ZERO, Page::default()));
-        let mut book = Book::new(
+        let book = Book::new(
             (MemberId { node: own.node, incarnation: own.run.incarnation }, slot, since),
             page,
         );
-        let replica = Self::recover_replica(now, own, &book, state, records)?;
-        book.follow(&replica, true, drop, |_, _| ());
-        let mut links = Links::default();
-        links.follow(&book);
-        Ok(Self {
-            gate: Self::open_gate(
-                own,
-                records.last(Kind::Gate)?.unwrap_or_default(),
-                &book,
-                &replica,
-            ),
-            compared: Compared::new(replica.raft().term()),
-            replica,
+        let raft = log::protocol(own, (slot, since), own.config.founding_slots())?;
+        Ok(Self { gate: open_gate(own, Kept::default(), &book, &raft), raft, book, phase })
+    }
+}
+
+impl<S: State> Raft<S> {
+    #[inline(always)]
+    pub(super) fn around(Seed { raft, book, gate, phase }: Seed, state: Encoded<S>) -> Self {
+        Self {
+            gate,
+            compared: Compared::new(raft.term()),
+            replica: log::replica(raft, state),
             book,
             phase,
-            links,
+            links: Links::default(),
+            fragments: Fragments::new(),
             promise: 0,
             challenges: Map::new(),
             answers: Map::new(),
             changed_after: 0,
             last_change: EntryId::ZERO,
             removals: List::new(),
-            repeat_at: now.mono,
-            record_at: now.mono,
-        })
+            repeat_at: Instant::ORIGIN,
+            record_at: Instant::ORIGIN,
+        }
+    }
+
+    #[inline(never)]
+    pub(super) fn read(
+        &mut self,
+        now: Now,
+        own: &Own,
+        records: Records<'_>,
+    ) -> Result<(), RecoverError> {
+        self.recover_replica(now, records)?;
+        self.book.follow(&self.replica, true, drop, |_, _| ());
+        self.links.follow(&self.book);
+        let (kept, raft) = (records.last(Kind::Gate)?.unwrap_or_default(), self.replica.raft());
+        self.gate = open_gate(own, kept, &self.book, raft);
+        self.compared = Compared::new(raft.term());
+        (self.repeat_at, self.record_at) = (now.mono, now.mono);
+        Ok(())
     }
 
     pub(super) fn recover_replica(
+        &mut self,
         now: Now,
-        own: &Own,
-        book: &Book<()>,
-        state: Encoded<S>,
         records: Records<'_>,
-    ) -> Result<Replica<Encoded<S>>, RecoverError> {
-        let config = log::config(own, (book.slot, book.since), own.config.founding_slots());
+    ) -> Result<(), Malformed> {
+        let replica = &mut self.replica;
         let newest = log::snapshots(records).max_by_key(|it| it.0.boundary.index);
-        let mut replica = log::recover(config, state, newest, records)?;
+        log::recover(replica, newest, records)?;
         replica.reuse_founders_slots();
         // The wall clock may have been set while the member was down.
         now.wall.into_iter().for_each(|it| replica.trust_wall_clock_since(now, it));
-        Ok(replica)
+        Ok(())
     }
+}
 
-    pub(super) fn open_gate(
-        own: &Own,
-        kept: Kept,
-        book: &Book<()>,
-        replica: &Replica<Encoded<S>>,
-    ) -> Gate {
-        let (Run { starts, number, .. }, last) = (own.run, replica.raft().log().last());
-        let me = Description {
-            node: book.me,
-            slot: book.slot,
-            identity: Some(number),
-            is_founded: last > EntryId::ZERO,
-            // The fingerprint in each frame covers the founders and the limits.
-            founders: List::new(),
-            run: gate::Run { starts, number },
-            last: gate::stored(replica.raft().term(), last),
-        };
-        let mut gate = Gate::open_strict(kept, book.since, me);
-        gate.note_last(last);
-        gate
-    }
+pub(super) fn open_gate(own: &Own, kept: Kept, book: &Book<()>, raft: &raft::Raft) -> Gate {
+    let (Run { starts, number, .. }, last) = (own.run, raft.log().last());
+    let me = Description {
+        node: book.me,
+        slot: book.slot,
+        identity: Some(number),
+        is_founded: last > EntryId::ZERO,
+        // The fingerprint in each frame covers the founders and the limits.
+        founders: List::new(),
+        run: gate::Run { starts, number },
+        last: gate::stored(raft.term(), last),
+    };
+    let mut gate = Gate::open_strict(kept, book.since, me);
+    gate.note_last(last);
+    gate
 }

@@ -12,6 +12,7 @@ use crate::limits::Limit;
 use crate::machine::Refused;
 use crate::member::State;
 use crate::member::encoded::Command;
+use crate::member::log;
 use crate::member::mode::{Context, Drive};
 use crate::member::records::{Kind, Records};
 use crate::membership::Address;
@@ -120,6 +121,7 @@ impl<S: State> Raft<S> {
     }
 
     /// Handles a message while this node has no seat.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn hear_as_applicant(
         &mut self,
         from: NodeId,
@@ -150,14 +152,14 @@ impl<S: State> Raft<S> {
             return Err(Malformed);
         }
         let book = Book::new((self.book.me, slot, since), page);
-        let state = self.replica.state().clone();
-        self.replica = Self::recover_replica(cx.now, cx.own, &book, state, Records::default())
-            .map_err(|_| Malformed)?;
-        self.gate = Self::open_gate(
+        let raft = log::protocol(cx.own, (slot, since), cx.own.config.founding_slots());
+        self.replica.reseat(raft.map_err(|_| Malformed)?);
+        self.recover_replica(cx.now, Records::default())?;
+        self.gate = super::recovery::open_gate(
             cx.own,
             Kept { identity: Some(identity), ..Kept::default() },
             &book,
-            &self.replica,
+            self.replica.raft(),
         );
         (self.book, self.phase) = (book, Phase::Introducing(Quarantine::Begins));
         self.obey_book(cx);

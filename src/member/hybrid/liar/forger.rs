@@ -100,7 +100,8 @@ impl Forger {
     }
 
     fn end(&mut self, mut it: End<Proof>) -> Option<End<Proof>> {
-        let next: Constitution<TestKeys> = it.constitution(&self.config).ok()?;
+        let mut next = Constitution::<TestKeys>::new(&self.config);
+        it.restore(&mut next).ok()?;
         self.ring.scope.epoch = next.charter().generation().checked_sub(1)?;
         it.proof.stable.checkpoint.state = state_digest::<TestKeys>(&it.state);
         Some(End { proof: self.stable(it.proof), ..it })

@@ -337,7 +337,7 @@ fn a_vault_reaches_its_documented_limit_and_does_not_exceed_it() {
 }
 
 #[test]
-fn a_group_of_four_with_the_default_window_needs_15466_signatures() {
+fn a_group_of_four_with_the_default_window_needs_11354_signatures() {
     let config = Config::lan(slot(0), Members::first(4), 1);
-    assert_eq!(Vault::most(&config), 15_466);
+    assert_eq!(Vault::most(&config), 11_354);
 }
