@@ -29,6 +29,11 @@ gone=$(LC_ALL=C comm -23 "$old/features" "$new/features")
 for crate in "${crates[@]}"; do
     file=${crate//-/_}.json
     [ -e "$old/$file" ] || { echo "semver: $crate is no library crate of the release" >&2; exit 2; }
+    if [ "$crate" = quorate-host ]; then
+        # Some of its types have moved into the core, where the tool would not look.
+        file=quorate_host.inlined
+        for folder in "$old" "$new"; do tests/released/tools/inline.py "$folder" >"$folder/$file"; done
+    fi
     echo "== $crate"
     # Whatever the version says: additions are allowed, and nothing else.
     cargo-semver-checks semver-checks --release-type minor \
