@@ -21,7 +21,7 @@
 //! | `QUORATE_SLOTS` | [`SLOTS`]; a hybrid group uses 4 | 4 to 16 |
 //! | `QUORATE_REQUESTS` | [`REQUESTS`] | 4 to 16 |
 //! | `QUORATE_PROOF` | the bytes of a [proof](crate::member::Keys::Proof), usually 64 | 1 to 512 |
-//! | `QUORATE_PAYLOAD` | the bytes of the signed requests that PBFT orders together, usually twice the least | the longest request, to 65,536 |
+//! | `QUORATE_PAYLOAD` | the bytes of the signed requests that PBFT orders together, usually twice the least | 189 + a proof + 7 for each entry, or 44 + a proof + a command if that is more, to 65,536 |
 //! | `QUORATE_DOCUMENT` | [`DOCUMENT`] | 256 to 65,536 |
 //! | `QUORATE_VALUES` | [`VALUES`]; half of them are kept for changes of other members | 8 to 4,096 |
 //! | `QUORATE_PART` | [`PART`]; to merge, at least the members | 2 to the values |

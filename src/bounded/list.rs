@@ -62,7 +62,7 @@ impl<T, const N: usize> List<T, N> {
         match self.items.get_mut(position..)? {
             [] => None,
             rest => {
-                rest.rotate_left(1);
+                rotate(rest, 1);
                 self.items.pop()
             }
         }
@@ -81,7 +81,7 @@ impl<T, const N: usize> List<T, N> {
     /// Drops the first `count` elements.
     pub fn drop_front(&mut self, count: usize) {
         let count = count.min(self.len());
-        self.rotate_left(count);
+        self.rotate(count);
         self.truncate(self.len().saturating_sub(count));
     }
 
@@ -123,6 +123,26 @@ impl<T, const N: usize> List<T, N> {
         array
     }
 
+    /// Moves the first `count` items to the end, if there are so many.
+    pub(crate) fn rotate(&mut self, count: usize) {
+        rotate(self, count);
+    }
+
+    /// Sorts items whose keys differ. The sorts of `core` would leave a panic in a firmware.
+    pub(crate) fn order_by<K: Ord>(&mut self, key: impl Fn(&T) -> K) {
+        #[cfg(feature = "alloc")]
+        self.sort_unstable_by_key(key);
+        #[cfg(not(feature = "alloc"))]
+        for end in 0..self.len() {
+            for at in (0..end).rev() {
+                match self.get_mut(at..) {
+                    Some([one, next, ..]) if key(one) > key(next) => core::mem::swap(one, next),
+                    _ => break,
+                }
+            }
+        }
+    }
+
     pub(crate) fn retain(&mut self, stays: impl FnMut(&T) -> bool) {
         #[cfg(feature = "alloc")]
         self.items.0.retain(stays);
@@ -154,6 +174,20 @@ impl<T: Clone, const N: usize> List<T, N> {
             return Err(Overflow);
         }
         self.items.extend_from_slice(items).map_err(|_| Overflow)
+    }
+}
+
+fn rotate<T>(items: &mut [T], count: usize) {
+    #[cfg(feature = "alloc")]
+    items.rotate_left(count.min(items.len()));
+    // That would leave a panic in a firmware, and put items on its stack.
+    #[cfg(not(feature = "alloc"))]
+    for part in [0..count, count..items.len(), 0..items.len().max(count)] {
+        let mut rest = items.get_mut(part).unwrap_or_default();
+        while let [first, middle @ .., last] = rest {
+            core::mem::swap(first, last);
+            rest = middle;
+        }
     }
 }
 
@@ -322,5 +356,18 @@ mod alloc_backend {
         fn deref_mut(&mut self) -> &mut [T] {
             &mut self.0
         }
+    }
+}
+
+#[test]
+fn a_list_rotates_and_sorts_as_a_slice() {
+    for count in 0..=6 {
+        let mut slice = [3, 1, 4, 0, 2];
+        let mut list = List::<u8, 5>::first_of(slice);
+        list.rotate(count);
+        slice.rotate_left(count.min(5));
+        assert_eq!(*list, slice);
+        list.order_by(|it| *it);
+        assert_eq!(*list, [0, 1, 2, 3, 4]);
     }
 }

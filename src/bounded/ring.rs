@@ -92,8 +92,7 @@ impl<T, const N: usize> Ring<T, N> {
     #[cold]
     #[inline(never)] // So `push` is short enough to be inlined, and builds an element in its cell.
     fn grow(&mut self) {
-        let head = self.head.min(self.cells.len()); // Always `head`. So the compiler sees that no panic is possible.
-        self.cells.rotate_left(head);
+        self.cells.rotate(self.head);
         self.head = 0;
         self.cells.fill_up_to(self.len.saturating_mul(2).max(1), || None);
     }

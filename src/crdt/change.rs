@@ -101,7 +101,7 @@ impl<K: Ord + Clone, T: Clone> Document<K, T> {
         for removed in removed {
             delta.removals.push((dot, removed)).map_err(|_| Error::TooManyRemoved)?;
         }
-        delta.removals.sort_unstable();
+        delta.removals.order_by(|it| *it);
         Ok(delta)
     }
 }

@@ -222,7 +222,7 @@ impl<K: Ord + Clone, T> Document<K, T> {
         for data in self.at(place).filter_map(dated) {
             let _ = all.push(data); // The document has no more values.
         }
-        all.sort_unstable_by_key(|it| it.0);
+        all.order_by(|it| it.0);
         (0..all.len()).filter_map(move |nth| all.get(nth).map(|it| it.1))
     }
 

@@ -100,6 +100,14 @@ impl<M: Mode<State: Mergeable>> Member<Merging<M>> {
     }
 }
 
+fn check_capacities(members: usize) -> Result<(), ConfigError> {
+    // The log is an actor too. One change must be able to replace a value of each member.
+    require("QUORATE_ACTORS", ACTORS, members.saturating_add(1))?;
+    require("QUORATE_PART", PART, members)?;
+    require("QUORATE_DOCUMENT", DOCUMENT, PART_BYTES)?;
+    require("QUORATE_SNAPSHOT", MOST.snapshot, SNAPSHOT_BYTES)
+}
+
 fn config(own: &Own) -> degraded::Config {
     let usual = degraded::Config::new();
     let mut config = own.config.degraded.unwrap_or(degraded::Config {
@@ -209,12 +217,7 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
         if M::NUMBER & MERGES != 0 {
             return Err(ConfigError::Unused.into());
         }
-        // The log is an actor too. One change must be able to replace a value of each member.
-        let members = own.config.limits().members;
-        require("QUORATE_ACTORS", ACTORS, members.saturating_add(1))?;
-        require("QUORATE_PART", PART, members)?;
-        require("QUORATE_DOCUMENT", DOCUMENT, PART_BYTES)?;
-        require("QUORATE_SNAPSHOT", MOST.snapshot, SNAPSHOT_BYTES)?;
+        check_capacities(own.config.limits().members)?;
         M::prepare(now, own, keys, records)
     }
 
@@ -448,4 +451,13 @@ impl<M: Mode<State: Mergeable>> Outbox<OutputOf<M::State>> for Performer<'_, '_,
     fn event(&mut self, event: Event) {
         self.cx.event(event);
     }
+}
+
+#[test]
+#[cfg(not(feature = "alloc"))]
+fn a_document_needs_room_for_each_member() {
+    let lacks = |variable, least| Err(ConfigError::Capacity { variable, least });
+    assert_eq!(check_capacities(PART), Ok(()));
+    assert_eq!(check_capacities(PART + 1), lacks("QUORATE_PART", PART + 1));
+    assert_eq!(check_capacities(ACTORS), lacks("QUORATE_ACTORS", ACTORS + 1));
 }

@@ -10,6 +10,9 @@ mod keyring;
 pub(super) mod liar;
 mod messages;
 mod recovery;
+#[cfg(test)]
+#[cfg(not(feature = "alloc"))]
+mod tests;
 
 use super::encoded::{Command, Encoded};
 use super::frames::{Encoding, Fragment, Fragments};

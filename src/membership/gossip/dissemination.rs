@@ -45,7 +45,7 @@ impl UpdateQueue {
             *sent = sent.saturating_add(1);
             count = count.saturating_add(1);
         }
-        self.entries.rotate_left(count);
+        self.entries.rotate(count);
         while self.drop_first(|(_, sent)| *sent >= most) {}
     }
 }

@@ -60,7 +60,7 @@ impl Gossip {
         let is_next = |seed: &Address| self.next_page.is_some() || !is_there(*seed);
         let Some(at) = self.seeds.iter().position(is_next) else { return };
         // Move this seed to the end of the list.
-        self.seeds.rotate_left(at.saturating_add(1));
+        self.seeds.rotate(at.saturating_add(1));
         let Some(seed) = self.seeds.last().copied() else { return };
         self.send(seed, Kind::Sync { after: self.next_page.unwrap_or_default() }, &[], out);
     }
