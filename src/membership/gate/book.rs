@@ -106,6 +106,9 @@ impl<A> Book<A> {
 
     /// Whether this node has left the group, as far as it knows.
     pub fn have_left(&self) -> bool {
+        if self.since == Index::ZERO && self.page.belong.contains(self.slot) {
+            return false; // A host asks this in each turn, and the search reads memory that no cache has.
+        }
         match self.page.members.get(&self.slot) {
             Some(entry) => {
                 entry.incarnation == Some(self.me.incarnation)

@@ -299,7 +299,7 @@ impl Gate {
     /// Gives the group an identity if it has none: it was founded by a program that knew no identities. Only the
     /// leader does this.
     pub fn lead(&mut self) {
-        if self.me.identity.is_none() {
+        if self.me.identity.is_none() && self.number.is_some() {
             self.me.identity = self.number;
             self.has_changed = true;
             self.keep_identity();
