@@ -99,6 +99,8 @@ pub(crate) struct Store {
     pub(crate) place: Place,
     /// The lists that exist, each with its generation and its position if it has these.
     lists: SortedMap<List, (u32, u64)>,
+    /// The one that was written last. Most records go there again, and then need no search.
+    last: Option<(List, (u32, u64))>,
     /// Whether the records have changes that were taken without a quorum.
     pub(crate) has_unmerged: bool,
 }
@@ -169,7 +171,7 @@ impl Store {
             lists.insert(list, place);
         }
         let has_unmerged = it.divergence.first().is_some_and(|it| are_unmerged(it));
-        Some((Self { group, place, lists, has_unmerged }, it))
+        Some((Self { group, place, lists, last: None, has_unmerged }, it))
     }
 
     fn write(
@@ -179,7 +181,9 @@ impl Store {
         replaces: bool,
         record: Vec<u8>,
     ) {
-        self.lists.insert(list, place);
+        if self.last.replace((list, place)) != Some((list, place)) {
+            self.lists.insert(list, place);
+        }
         journal.write(key(self.group, self.place, list), replaces, record);
     }
 
@@ -198,6 +202,7 @@ impl Store {
         let meant = self.lists.iter().filter(|(list, place)| is_meant(list.0, **place));
         for list in Vec::from_iter(meant.map(|it| *it.0)) {
             self.lists.remove(&list);
+            self.last = None;
             journal.write(key(self.group, self.place, list), true, Vec::new());
         }
     }

@@ -270,7 +270,7 @@ impl<D: Disk> SharedLog<D> {
                     self.store_aside(
                         key,
                         replaces,
-                        Vec::from_iter(Some(record).filter(|it| !it.is_empty())),
+                        Some(record).filter(|it| !it.is_empty()).as_slice(),
                     )?;
                 }
                 Task::Keep(..) | Task::Recall(_) => {}
@@ -292,13 +292,11 @@ impl<D: Disk> SharedLog<D> {
         &mut self,
         key: asides::Key,
         replaces: bool,
-        records: Vec<Vec<u8>>,
+        records: &[Vec<u8>],
     ) -> Result<(), DiskFailed> {
-        self.append(
-            Head::Aside(key, replaces),
-            &[&postcard::to_stdvec(&records).map_err(failed)?],
-        )?;
-        self.asides.take(self.log.segment(), key, replaces, records);
+        let encoded = asides::encode(records);
+        self.append(Head::Aside(key, replaces), &[&encoded])?;
+        self.asides.take(self.log.segment(), key, replaces, &encoded);
         Ok(())
     }
 
@@ -358,7 +356,7 @@ impl<D: Disk> SharedLog<D> {
                 self.store_view(self.view.1.clone(), &[])?;
             }
             for (key, records) in self.asides.up_to(oldest) {
-                self.store_aside(key, true, records)?;
+                self.store_aside(key, true, &records)?;
             }
             let needed = self.needs.values().map(Needs::since).fold(self.asides.since(), u64::min);
             let kept = [&self.known, &self.view].into_iter().filter(|it| !it.1.is_empty());
@@ -456,7 +454,7 @@ impl Index {
                 return Some(false);
             }
             Head::Aside(key, replaces) => {
-                self.asides.take(segment, key, replaces, postcard::from_bytes(rest).ok()?);
+                self.asides.take(segment, key, replaces, rest)?;
                 return Some(false);
             }
             Head::Remove(group) => {
