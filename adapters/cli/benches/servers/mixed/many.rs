@@ -18,6 +18,9 @@ use std::time::{Duration, Instant};
 
 const HEADING: &str = "nodes           load                     |   a second  each: µs  failed";
 
+/// A slice of critical commands. A round over all groups takes about a second, and in the first one each client asks for its number.
+const ROUNDS: Duration = Duration::from_secs(6);
+
 /// The slices of one load.
 #[derive(Default)]
 struct Cost {
@@ -188,9 +191,9 @@ async fn critical([nodes, council]: [&Nodes; 2], groups: usize, slices: u32) -> 
     let ([mut one, mut many, mut alone], mut signed) = (<[Cost; 3]>::default(), 0);
     for _ in 0..slices {
         let before = signatures()?;
-        one.add(nodes, async { keep_busy(client, [groups, 1], 2 * SECOND) }).await;
+        one.add(nodes, async { keep_busy(client, [groups, 1], ROUNDS) }).await;
         signed += signatures()? - before;
-        many.add(nodes, async { keep_busy(client, [groups, 32], 2 * SECOND) }).await;
+        many.add(nodes, async { keep_busy(client, [groups, 32], ROUNDS) }).await;
         // After a pause each signer first asks for its number.
         call.run(Clients(CROWD), SECOND).await;
         alone.add(council, call.run(Clients(CROWD), 2 * SECOND)).await;

@@ -44,6 +44,8 @@ pub(super) struct Lane {
     pub(super) queue: VecDeque<Waiting>,
     /// Since when a batch is under way, and its requests. `None` stands for one whose timeout has passed.
     current: Option<(Instant, Vec<Option<Waiting>>)>,
+    /// Set from a command until the client's frames are taken, so that commands which are asked together form one batch.
+    pub(super) gathers: bool,
     /// `None` until the members are known.
     caller: Option<Caller>,
     pub(super) generation: Option<u32>,
@@ -224,7 +226,8 @@ impl Lane {
                     }
                 }
             }
-            let Some(mut first) = self.current.is_none().then(|| self.queue.pop_front()).flatten()
+            let Some(mut first) =
+                (self.current.is_none() && !self.gathers).then(|| self.queue.pop_front()).flatten()
             else {
                 return;
             };

@@ -84,6 +84,8 @@ pub struct Client<S> {
     busy: SortedSet<(GroupId, ClientId)>,
     /// Those whose request is signed when the frames are taken.
     unsigned: SortedSet<(GroupId, ClientId)>,
+    /// Those that [gather](Lane::gathers), and the time of the last command.
+    gathering: Option<(Vec<(GroupId, ClientId)>, Now)>,
     tickets: u64,
     frames: SortedMap<Endpoint, Vec<u8>>,
     ended: SortedMap<Ticket, Outcome>,
@@ -138,6 +140,7 @@ impl<S: Service<Command: Codec>> Client<S> {
             lanes,
             busy,
             unsigned: SortedSet::new(),
+            gathering: None,
             tickets: 0,
             frames,
             ended,
@@ -218,6 +221,11 @@ impl<S: Service<Command: Codec>> Client<S> {
         match refusal {
             Some(why) => drop(self.ended.insert(ticket, Err(Failure::Refused(why)))),
             None => {
+                if kind == Kind::Command && key.0 != DIRECTORY && !lane.is_busy() {
+                    let mut keys = self.gathering.take().map(|it| it.0).unwrap_or_default();
+                    keys.push(key);
+                    (lane.gathers, self.gathering) = (true, Some((keys, now)));
+                }
                 lane.queue.push_back(Waiting { ticket, kind, asked, since: now.mono, within });
                 self.busy.insert(key);
                 self.go_on(now, key);
@@ -263,8 +271,17 @@ impl<S: Service<Command: Codec>> Client<S> {
         self.follow_directory(now);
     }
 
+    fn begin_gathered(&mut self) {
+        let Some((keys, now)) = self.gathering.take() else { return };
+        for key in keys {
+            self.lanes.get_mut(&key).into_iter().for_each(|it| it.gathers = false);
+            self.go_on(now, key);
+        }
+    }
+
     /// Handles the passing of time.
     pub fn tick(&mut self, now: Now) {
+        self.begin_gathered();
         let is_due = |key: &&(GroupId, ClientId)| {
             self.lanes.get(key).and_then(Lane::deadline).is_some_and(|at| at <= now.mono)
         };
@@ -285,11 +302,13 @@ impl<S: Service<Command: Codec>> Client<S> {
             .iter()
             .filter_map(|it| self.lanes.get(it)?.deadline())
             .chain(self.deadline_of_directory())
+            .chain(self.gathering.as_ref().map(|it| it.1.mono))
             .min()
     }
 
     /// The frames to send to each node. They may be lost. The new requests in them share a signature.
     pub fn take_frames(&mut self) -> SortedMap<Endpoint, Vec<u8>> {
+        self.begin_gathered();
         let unsigned = std::mem::take(&mut self.unsigned).into_iter();
         let mut lanes = Vec::from_iter(unsigned.filter_map(|it| self.lanes.remove_entry(&it)));
         Lane::sign_all(&mut lanes);
