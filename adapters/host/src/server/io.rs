@@ -75,6 +75,7 @@ pub(crate) enum Happened {
     Written(Written),
     /// A report of a disk whose writer is back already.
     Durable(Durable),
+    /// The result of a job that checks or makes signatures.
     Verified(Box<dyn Any + Send>),
     /// The next run of a node that goes on by itself.
     Recovered(Box<Result<super::Server, StartError>>),

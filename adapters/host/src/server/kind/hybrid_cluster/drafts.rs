@@ -1,16 +1,26 @@
 //! Signs and sends what the members have left to their node in a turn.
 
 use super::HybridClusterNode;
+use super::outlet::Drafted;
 use crate::group::council;
 use crate::group::hybrid::Packet;
 use crate::group::hybrid::served::Said;
 use crate::group::hybrid_cluster::directory::DIRECTORY;
 use crate::server::Io;
+use crate::server::io::Happened;
 use crate::signing::Draft;
 use std::sync::Arc;
 
 /// With these rules of the directory, all nodes read signatures with paths.
 const RULES: u8 = 7;
+
+/// So many drafts are signed at once, because a job would delay a lone command by more than it takes.
+const FEW: usize = 8;
+/// So many wait for the job before theirs. More are signed at once.
+const WAITING: usize = 4_096;
+
+/// The result of a job.
+pub(super) struct SignedDrafts(pub(super) Vec<Drafted>);
 
 impl HybridClusterNode {
     pub(super) fn follow_rules(&mut self) {
@@ -20,10 +30,25 @@ impl HybridClusterNode {
         }
     }
 
-    /// This is no job: it makes one signature for up to 32 drafts, and a job would delay all of them by a turn.
-    pub(super) fn send_drafts(&mut self, io: &mut Io) {
-        let mut all = std::mem::take(&mut self.out.drafts);
-        Draft::sign_all(&mut all, &self.out.own.keys, &self.out.own.roots);
+    /// One job signs at a time, so that the drafts keep their order.
+    pub(super) fn sign_drafts(&mut self, io: &mut Io) {
+        if self.is_signing && self.out.drafts.len() <= WAITING {
+            return;
+        }
+        let (mut all, own) = (std::mem::take(&mut self.out.drafts), &self.out.own);
+        if self.is_signing || all.len() <= FEW {
+            Draft::sign_all(&mut all, &own.keys, &own.roots);
+            return self.send_signed(io, all);
+        }
+        let (keys, roots) = (own.keys.clone(), Arc::clone(&own.roots));
+        self.is_signing = true;
+        io.run(move || {
+            Draft::sign_all(&mut all, &keys, &roots);
+            Happened::Verified(Box::new(SignedDrafts(all)))
+        });
+    }
+
+    pub(super) fn send_signed(&mut self, io: &mut Io, all: Vec<Drafted>) {
         let packet = |to, it| Said::Packet(to, (Packet::<()>::Council(it).to_bytes(), false));
         for ((group, generation), draft) in all {
             let said = match draft.1 {

@@ -1,7 +1,7 @@
 //! A node with many groups, each with Raft and PBFT. [`group::hybrid_cluster`](crate::group::hybrid_cluster) has the rules.
 //!
 //! Clients of normal commands connect to its first port, as in every cluster. Nodes and clients of critical commands connect to its second
-//! one. All groups share one log, one connection to each node, and the jobs that check signatures.
+//! one. All groups share one log, one connection to each node, and the jobs that check and make signatures.
 
 mod annex;
 mod clients;
@@ -80,6 +80,8 @@ pub(in crate::server) struct HybridClusterNode {
     /// When the next turn may begin, and whether a step has had to leave its inputs to it.
     turn_at: Instant,
     has_news: bool,
+    /// Whether a job signs drafts.
+    is_signing: bool,
     failure: Option<Stopped>,
     must_stop: bool,
     /// What clients are told about the service of all groups but the directory.
@@ -142,6 +144,7 @@ impl HybridClusterNode {
             names: Names::default(),
             turn_at: Instant::ORIGIN,
             has_news: false,
+            is_signing: false,
             failure: None,
             must_stop: false,
             interface: Vec::new(),
@@ -249,6 +252,12 @@ impl HybridClusterNode {
         (self.searching, self.newcomer) = (Some(Searching::new(io.now.mono, config, search)), None);
     }
 
+    /// Sends what the groups have said.
+    fn flush(&mut self, io: &mut Io, pinged: Members) {
+        self.liveness.reach(self.out.flush(io, pinged));
+        self.out.replies.drain(..).for_each(|(group, reply)| self.port.reply(io, group, reply));
+    }
+
     fn turn(&mut self, io: &mut Io) -> Result<(), Stopped> {
         self.follow_nodes(io);
         self.follow_rules();
@@ -279,13 +288,12 @@ impl HybridClusterNode {
             );
         }
         self.groups.turn(io, &mut self.out, self.liveness.silent)?;
-        self.send_drafts(io);
+        self.sign_drafts(io);
         if io.now.mono >= self.out.observer.look_at {
             self.observe(io);
         }
         self.follow_nodes(io);
-        self.liveness.reach(self.out.flush(io, pinged));
-        self.out.replies.drain(..).for_each(|(group, reply)| self.port.reply(io, group, reply));
+        self.flush(io, pinged);
         self.port.links.follow(io.now.mono);
         for line in self.port.lines.drain(..).chain(self.port.links.lines.drain(..)) {
             io.warn(self.names.in_line(&line));
@@ -311,13 +319,20 @@ impl Node for HybridClusterNode {
                 let read = frames.iter().try_for_each(|frame| self.receive(io, (id, peer), frame));
                 read.err().into_iter().for_each(|error| io.fail(id, &error));
             }
-            Event::Verified(result) => {
-                self.port.verification.take(io, result);
-                // A turn can bring more packets than one job takes.
-                if self.out.has_room() {
-                    self.port.verification.run(io);
+            Event::Verified(result) => match result.downcast::<drafts::SignedDrafts>() {
+                Ok(signed) => {
+                    self.is_signing = false;
+                    self.send_signed(io, signed.0);
+                    self.flush(io, Members::NONE);
                 }
-            }
+                Err(result) => {
+                    self.port.verification.take(io, result);
+                    // A turn can bring more packets than one job takes.
+                    if self.out.has_room() {
+                        self.port.verification.run(io);
+                    }
+                }
+            },
             Event::Durable(Durable::Shared(Ok(Shared { asides, recalled, lines, .. }))) => {
                 io.outputs.extend(lines.into_iter().map(Output::Log));
                 self.out.journal.durable += asides as u64;
@@ -351,7 +366,8 @@ impl Node for HybridClusterNode {
             self.turn(io)?;
             self.turn_at = io.now.mono.after(self.groups.pace());
         }
-        Ok(!(self.must_stop && !self.has_news && self.groups.iter().all(|it| it.1.has_ended())))
+        let is_done = !self.has_news && !self.is_signing;
+        Ok(!(self.must_stop && is_done && self.groups.iter().all(|it| it.1.has_ended())))
     }
 
     fn deadline(&self) -> Option<Instant> {

@@ -28,13 +28,13 @@ const RECORDS: u64 = 65_536;
 pub type Liar = Box<dyn FnMut(&Config, Members, &[u8]) -> Vec<(Members, Vec<u8>)> + Send>;
 
 /// A draft with its group and its generation.
-type Drafted = ((GroupId, u32), Box<(Scope, Draft)>);
+pub(super) type Drafted = ((GroupId, u32), Box<(Scope, Draft)>);
 
 pub(super) struct Outlet {
     pub(super) own: Own,
     pub(super) journal: Journal,
     pub(super) replies: Vec<(GroupId, Arc<Reply>)>,
-    /// What is signed at the end of this turn.
+    /// What waits for its signature.
     pub(super) drafts: Vec<Drafted>,
     pub(super) liar: Option<Liar>,
     /// The frames of this turn for each node, with bulk data apart. The last one is open.
