@@ -143,6 +143,12 @@ impl<T, const N: usize> List<T, N> {
         }
     }
 
+    /// Frees the room that no element takes.
+    pub(crate) fn shrink(&mut self) {
+        #[cfg(feature = "alloc")]
+        self.items.0.shrink_to_fit();
+    }
+
     pub(crate) fn retain(&mut self, stays: impl FnMut(&T) -> bool) {
         #[cfg(feature = "alloc")]
         self.items.0.retain(stays);
@@ -252,6 +258,10 @@ mod sequence {
         }
     }
 
+    /// For how many announced elements a list makes room before they have arrived.
+    #[cfg(feature = "alloc")]
+    const BELIEVED: usize = 32;
+
     struct Elements<T, const N: usize>(PhantomData<T>);
 
     impl<'de, T: Deserialize<'de>, const N: usize> Visitor<'de> for Elements<T, N> {
@@ -261,6 +271,8 @@ mod sequence {
         }
         fn visit_seq<A: SeqAccess<'de>>(self, mut from: A) -> Result<List<T, N>, A::Error> {
             let mut list = List::new();
+            #[cfg(feature = "alloc")]
+            list.items.0.reserve_exact(from.size_hint().unwrap_or(0).min(N).min(BELIEVED));
             while let Some(element) = from.next_element()? {
                 list.push(element).map_err(|_| A::Error::invalid_length(N, &self))?;
             }

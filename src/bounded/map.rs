@@ -96,6 +96,10 @@ impl<K: Ord, V, const N: usize> Map<K, V, N> {
         self.pairs.iter().map(|(key, value)| (key, value))
     }
 
+    pub(crate) fn shrink(&mut self) {
+        self.pairs.shrink();
+    }
+
     pub(crate) fn retain(&mut self, stays: impl Fn(&K, &V) -> bool) {
         self.pairs.retain(|it| stays(&it.0, &it.1));
     }

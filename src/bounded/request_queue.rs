@@ -85,6 +85,10 @@ impl<K: Copy + Ord, V> RequestQueue<K, V> {
         removed.map(|it| it.1)
     }
 
+    pub(crate) fn shrink(&mut self) {
+        self.front.shrink();
+    }
+
     fn remove_behind(&mut self, key: K) -> Option<(K, V)> {
         self.rest.remove(&self.tickets.remove(&key)?)
     }

@@ -18,7 +18,7 @@ pub(super) struct Share<P> {
     pub(super) votes: Map<(View, Index, Phase), (Value, P), { 2 * SLOTS }>,
     pub(super) checkpoints: Map<Index, (Checkpoint, P), { 2 * SLOTS }>,
     /// The newest message that contradicts one of these.
-    pub(super) odd: Option<Signed<Message, P>>,
+    pub(super) odd: Option<Shared<Signed<Message, P>>>,
     pub(super) change: Option<Change<P>>,
     /// The newest view-change message that contradicts that one. An accusation needs no certificates.
     pub(super) odd_change: Option<Signed<ViewChange, P>>,
@@ -50,7 +50,7 @@ impl<P: Clone> Share<P> {
             Message::Status(_) => None,
         };
         let known = known.map(|signature| Signed { from, what, signature });
-        known.or_else(|| self.odd.clone().filter(|odd| odd.what == what))
+        known.or_else(|| self.odd.as_deref().filter(|odd| odd.what == what).cloned())
     }
 
     pub(super) fn len(&self) -> usize {

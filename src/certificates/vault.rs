@@ -142,7 +142,7 @@ impl<P: Clone> Vault<P> {
             Message::Status(_) => Kept::Before,
         };
         if kept == Kept::Contradiction {
-            share.odd = Some(message.0.clone());
+            share.odd = Some(Shared::new(message.0.clone()));
         }
         kept
     }
@@ -298,6 +298,14 @@ impl<P: Clone> Vault<P> {
         for share in self.shares.values_mut() {
             share.votes.retain(|(_, index, _), _| low < *index);
             share.checkpoints.retain(|index, _| low < *index);
+        }
+    }
+
+    pub(crate) fn shrink(&mut self) {
+        self.claims.shrink();
+        for share in self.shares.values_mut() {
+            share.votes.shrink();
+            share.checkpoints.shrink();
         }
     }
 

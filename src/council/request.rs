@@ -77,6 +77,10 @@ impl<C: Clone + PartialEq> Pool<C> {
         Self { waiting: RequestQueue::new() }
     }
 
+    pub(super) fn shrink(&mut self) {
+        self.waiting.shrink();
+    }
+
     pub(super) fn len(&self) -> usize {
         self.waiting.len()
     }

@@ -77,6 +77,12 @@ impl Requests {
 }
 
 impl Pbft {
+    /// Frees the room of requests and positions that are done.
+    pub(crate) fn shrink(&mut self) {
+        self.requests.waiting.shrink();
+        self.window.shrink();
+    }
+
     pub(crate) fn has_timer(&self, request: Digest) -> bool {
         self.requests.has(request)
     }

@@ -118,6 +118,10 @@ impl Window {
         self.low = self.low.max(low);
     }
 
+    pub(super) fn shrink(&mut self) {
+        self.instances.shrink();
+    }
+
     /// The positions where a payload is proposed.
     pub(super) fn proposals_of(&mut self, digest: Digest) -> impl Iterator<Item = &mut Instance> {
         self.instances

@@ -143,6 +143,17 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         }
     }
 
+    /// Frees the memory that only a member with work needs.
+    pub fn shrink(&mut self) {
+        self.forget_requests();
+        self.requests.shrink();
+        self.vault.shrink();
+        self.council.pool.shrink();
+        self.council.pbft.shrink();
+        self.council.committed.shrink();
+        self.states.values_mut().for_each(|it| it.1.shrink());
+    }
+
     /// Takes the first step, and continues what was under way before a restart.
     #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub fn begin(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {

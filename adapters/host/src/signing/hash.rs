@@ -52,17 +52,46 @@ pub struct LogHash;
 
 /// Takes the bytes for [`LogHash`].
 #[derive(Clone, Debug)]
-pub struct LogHasher(Hasher);
+pub struct LogHasher {
+    /// An entry comes in many short pieces, and BLAKE3's hasher takes 2 KB, which each move would copy.
+    head: [u8; HEAD],
+    length: usize,
+    /// Once the bytes no longer fit there.
+    long: Option<Box<Hasher>>,
+}
+
+const HEAD: usize = 256;
 
 impl Default for LogHasher {
     fn default() -> Self {
-        Self(context::LOG.hasher())
+        Self { head: [0; HEAD], length: 0, long: None }
+    }
+}
+
+impl LogHasher {
+    fn buffered(&self) -> &[u8] {
+        self.head.get(..self.length).unwrap_or_default()
+    }
+
+    #[cold]
+    fn spill(&mut self, bytes: &[u8]) {
+        let mut long = self.long.take().unwrap_or_else(|| Box::new(context::LOG.hasher()));
+        long.update(self.buffered()).update(bytes);
+        (self.long, self.length) = (Some(long), 0);
     }
 }
 
 impl Sink for LogHasher {
+    #[inline]
     fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
-        self.0.update(bytes);
+        let end = self.length.saturating_add(bytes.len());
+        match self.head.get_mut(self.length..end) {
+            Some(room) => {
+                room.copy_from_slice(bytes);
+                self.length = end;
+            }
+            None => self.spill(bytes),
+        }
         Ok(())
     }
 }
@@ -70,8 +99,11 @@ impl Sink for LogHasher {
 impl HashFunction for LogHash {
     type Hasher = LogHasher;
 
-    fn finish(hasher: LogHasher) -> Digest {
-        Digest::new(*hasher.0.finalize().as_bytes())
+    fn finish(mut hasher: LogHasher) -> Digest {
+        match hasher.long.take() {
+            Some(mut long) => Digest::new(*long.update(hasher.buffered()).finalize().as_bytes()),
+            None => digest(&context::LOG, &[hasher.buffered()]),
+        }
     }
 }
 
@@ -133,6 +165,19 @@ pub(super) fn signed_bytes(statement: &Statement<'_>, scope: &Scope, from: Slot)
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_digest_of_the_log_does_not_depend_on_the_pieces() {
+        let all = Vec::from_iter((0..=250).cycle().take(5 * HEAD));
+        for length in [0, 1, HEAD - 1, HEAD, HEAD + 1, 2 * HEAD + 1, all.len()] {
+            let bytes = all.get(..length).unwrap();
+            for piece in [1, 7, HEAD, HEAD + 1] {
+                let mut hasher = LogHasher::default();
+                bytes.chunks(piece).for_each(|it| hasher.put(it).unwrap());
+                assert_eq!(LogHash::finish(hasher), digest(&context::LOG, &[bytes]));
+            }
+        }
+    }
 
     // Stored payloads and signatures depend on this.
     #[test]

@@ -2,6 +2,7 @@
 
 use super::hash::{context, digest};
 use super::keys::PublicKey;
+use super::roots::Roots;
 use super::validity::is_weak;
 use crate::sorted::SortedMap;
 use ed25519_zebra::VerificationKey;
@@ -10,6 +11,7 @@ use quorate::limits;
 use quorate::pbft::Scope;
 use quorate::quorum;
 use std::fmt;
+use std::sync::Arc;
 
 /// The most clients that can have a key.
 const CLIENTS: usize = limits::MOST.sessions;
@@ -20,8 +22,8 @@ const CLIENTS: usize = limits::MOST.sessions;
 /// not cover the list of clients, so that this list may change.
 #[derive(Clone, Debug, Default)]
 pub struct Roll {
-    members: SortedMap<Slot, VerificationKey>,
-    clients: SortedMap<ClientId, VerificationKey>,
+    members: SortedMap<Slot, Arc<VerificationKey>>,
+    clients: SortedMap<ClientId, Arc<VerificationKey>>,
 }
 
 impl Roll {
@@ -32,7 +34,7 @@ impl Roll {
     pub fn new(members: &[(Slot, PublicKey)]) -> Result<Self, RollError> {
         let mut roll = Self::default();
         for &(slot, key) in members {
-            let checked = usable(key)?;
+            let checked = Arc::new(usable(key)?);
             if slot.position() >= limits::MOST.members {
                 return Err(RollError::NoSuchSlot(slot));
             }
@@ -55,7 +57,7 @@ impl Roll {
         if self.clients.len() >= CLIENTS && !self.clients.contains_key(&client) {
             return Err(RollError::TooManyClients);
         }
-        self.clients.insert(client, key);
+        self.clients.insert(client, Arc::new(key));
         Ok(self)
     }
 
@@ -73,15 +75,24 @@ impl Roll {
 
     /// The key of a member.
     pub(super) fn key_of(&self, slot: Slot) -> Option<PublicKey> {
-        self.members.get(&slot).map(|key| PublicKey::new((*key).into()))
+        self.members.get(&slot).map(|key| PublicKey::new((**key).into()))
     }
 
     pub(super) fn member(&self, slot: Slot) -> Option<&VerificationKey> {
-        self.members.get(&slot)
+        self.members.get(&slot).map(Arc::as_ref)
     }
 
     pub(super) fn client(&self, client: ClientId) -> Option<&VerificationKey> {
-        self.clients.get(&client)
+        self.clients.get(&client).map(Arc::as_ref)
+    }
+
+    /// Takes the copies of its keys that the other councils of a node have.
+    pub(crate) fn sharing(mut self, node: &Roots) -> Self {
+        self.members
+            .values_mut()
+            .chain(self.clients.values_mut())
+            .for_each(|it| *it = node.share(**it));
+        self
     }
 
     /// The digest of the members, their keys, how many of them may lie, and how many must agree. Hosts that
@@ -94,7 +105,7 @@ impl Roll {
         for number in numbers {
             bytes.extend_from_slice(&u64::try_from(number).unwrap_or(u64::MAX).to_le_bytes());
         }
-        for (slot, key) in &self.members {
+        for (slot, key) in self.members.iter().map(|it| (it.0, &**it.1)) {
             bytes.push(slot.number());
             bytes.extend_from_slice(key.as_ref());
         }

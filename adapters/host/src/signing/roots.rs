@@ -1,10 +1,11 @@
-//! What all councils of one node, or of one client, share: the [roots](super::shared) that are known to be signed, and two counters.
+//! What all councils of one node, or of one client, share: the [roots](super::shared) that are known to be signed, the decoded keys, and two counters.
 
 use super::cache::{Share, name_of};
 use super::{PublicKey, Signature};
 use crate::sorted::SortedMap;
+use ed25519_zebra::VerificationKey;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// How many roots of one key are remembered. A signer that floods displaces only its own.
 const OF_A_KEY: usize = 512;
@@ -14,6 +15,7 @@ const KEYS: usize = 256;
 #[derive(Debug, Default)]
 pub(crate) struct Roots {
     known: Mutex<SortedMap<PublicKey, Share>>,
+    keys: Mutex<SortedMap<PublicKey, Arc<VerificationKey>>>,
     allows_paths: AtomicBool,
     made: AtomicU64,
     checked: AtomicU64,
@@ -46,6 +48,15 @@ impl Roots {
             known.clear();
         }
         known.entry(key).or_default().insert(name, OF_A_KEY);
+    }
+
+    /// The node's copy of a key. Its groups have mostly the same keys, and a decoded one takes 192 bytes.
+    pub(super) fn share(&self, key: VerificationKey) -> Arc<VerificationKey> {
+        let mut keys = self.keys.lock().unwrap_or_else(PoisonError::into_inner);
+        if keys.len() >= KEYS {
+            keys.clear();
+        }
+        Arc::clone(keys.entry(PublicKey::new(key.into())).or_insert_with(|| Arc::new(key)))
     }
 
     /// Says that all nodes read signatures with paths.

@@ -183,7 +183,7 @@ pub(super) fn recover_from<S: Service>(
     if let Some((floor, _)) = &beginning.floor {
         pbft.floor = *floor;
     }
-    let mut verifier = Verifier::new(roll.clone(), scope, &pbft);
+    let mut verifier = Verifier::new(roll.clone().sharing(&roots), scope, &pbft);
     // The log has a path only if the node has allowed that before.
     (verifier.roots, verifier.paths) = (Arc::clone(&roots), Paths::Always);
     for keys in former_keys(&entries, &verifier.member_keys(), config.window)? {

@@ -118,9 +118,7 @@ pub enum Task {
 
 impl Task {
     fn make(receipt: Option<Receipt>, entries: &[Entry], rebase: bool) -> Self {
-        // Cannot fail, because every type in an entry can be encoded.
-        let record = postcard::to_stdvec(entries).unwrap_or_default();
-        Self::Write { receipt, record, rebase }
+        Self::Write { receipt, record: crate::wire::frame::bytes_of(&entries), rebase }
     }
 
     pub(crate) fn write(receipt: Option<Receipt>, entries: &[Entry]) -> Self {

@@ -54,6 +54,13 @@ const SUM: usize = 4;
 /// Most frames have at most so many bytes, so their buffer is allocated once.
 pub(crate) const USUAL: usize = 120;
 
+/// The bytes of a value of ours that has signatures. A vector that began empty would be moved seven times on the way.
+pub(crate) fn bytes_of<T: Serialize>(value: &T) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(8 * USUAL);
+    // Encoding into memory cannot fail.
+    append(value, &mut bytes).map(|()| bytes).unwrap_or_default()
+}
+
 /// The kind of a body.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {

@@ -212,6 +212,11 @@ impl Verifier {
         if it.was_valid() { Ok(()) } else { Err(Rejected::Forged(it.from)) }
     }
 
+    /// Empties the cache. A signature that comes again is checked again.
+    pub(crate) fn forget_signatures(&self) {
+        *self.known() = SignatureCache::default();
+    }
+
     pub(super) fn known(&self) -> MutexGuard<'_, SignatureCache> {
         // The cache is consistent after every call, so it can be used even if a thread has panicked.
         self.known.lock().unwrap_or_else(PoisonError::into_inner)

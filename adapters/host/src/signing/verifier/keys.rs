@@ -18,7 +18,7 @@ impl Verifier {
 
     pub(super) fn client_key(&self, client: ClientId) -> Option<VerificationKey> {
         let replaced = self.replaced.read().unwrap_or_else(PoisonError::into_inner);
-        replaced.get(&client).copied().unwrap_or_else(|| self.roll.client(client).copied())
+        replaced.get(&client).map_or_else(|| self.roll.client(client), Option::as_deref).copied()
     }
 
     /// From now on the requests of these clients are valid with these keys, unless a client has another key here.
@@ -37,8 +37,13 @@ impl Verifier {
         let mut changed = Vec::new();
         for &(client, key) in keys {
             let mut replaced = self.replaced.write().unwrap_or_else(PoisonError::into_inner);
-            if replaced.get(&client).map(|it| it.map(|it| PublicKey::new(it.into()))) != Some(key) {
-                replaced.insert(client, key.and_then(|it| usable(it).ok()));
+            if replaced.get(&client).map(|it| it.as_deref().map(|it| PublicKey::new((*it).into())))
+                != Some(key)
+            {
+                replaced.insert(
+                    client,
+                    key.and_then(|it| usable(it).ok()).map(|it| self.roots.share(it)),
+                );
                 self.known().forget(Speaker::Client(client));
                 changed.push(client);
             }

@@ -64,7 +64,7 @@ pub struct Verifier {
     /// The keys from before replacements of members, which still count in certificates.
     former: RwLock<Vec<Former>>,
     /// The keys of clients that count instead of those in the roll. None locks a client out.
-    replaced: RwLock<SortedMap<ClientId, Option<VerificationKey>>>,
+    replaced: RwLock<SortedMap<ClientId, Option<Arc<VerificationKey>>>>,
     /// The keys of clients that other members have in their rolls. Their requests are valid here, but they cannot connect.
     foreign: RwLock<SortedMap<ClientId, VerificationKey>>,
     /// Whether requests with a [shared](super::shared) signature are valid.

@@ -88,7 +88,7 @@ impl SignedRequest for Request {
 
     fn encode_all(all: &[&Self]) -> Option<PayloadBytes> {
         let mut bytes = PayloadBytes::new();
-        bytes.extend(&postcard::to_stdvec(all).ok()?).ok().map(|()| bytes)
+        bytes.extend(&crate::wire::frame::bytes_of(&all)).ok().map(|()| bytes)
     }
 
     fn decode_all(payload: &[u8]) -> impl Iterator<Item = Self> {
@@ -190,6 +190,7 @@ impl<S: Service> Host<S, Signature, Request> for Effects<'_, S> {
     fn repeat(&mut self, it: &CheckedRequest<S::Command, Request>, is_last: bool) -> bool {
         let reply = self.own.replies.kept(&it.signed, it.name, is_last);
         reply.map(|it| self.effects.push(Effect::Reply(it))).is_some()
+            || !(self.own.replies.listens)(it.signed.client)
     }
 
     fn executed(&mut self, council: &Council<S>, name: Digest, request: Request) {

@@ -229,6 +229,12 @@ impl<S: Service> Member<S> {
         Arc::clone(&self.host.verifier)
     }
 
+    /// Frees the memory that only a member with work needs.
+    pub(crate) fn shrink(&mut self) {
+        self.core.shrink();
+        self.host.verifier.forget_signatures();
+    }
+
     /// Lets the member leave its signatures to its node, if the others accept that.
     pub(crate) fn defer_signing(&mut self) {
         let verifier = &self.host.verifier;

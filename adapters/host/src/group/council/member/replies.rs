@@ -27,8 +27,10 @@ const SHORT: usize = 128;
 
 pub(crate) struct Replies {
     signer: Arc<Signer>,
+    /// Whether a client reads replies. The others get none.
+    pub(crate) listens: fn(ClientId) -> bool,
     /// Whether the host sends a reply with this result. The others get no signature.
-    pub(crate) is_sent: fn(ClientId, &[u8]) -> bool,
+    pub(crate) is_sent: fn(&[u8]) -> bool,
     /// The requests that the present step has executed, the names of those whose replies may share a signature, and the answers.
     current: Vec<Request>,
     sharing: SortedSet<Digest>,
@@ -42,10 +44,23 @@ pub(crate) struct Replies {
 impl Replies {
     pub(super) fn new(signer: Arc<Signer>) -> Self {
         let (current, sharing, answers, last, recent, quotas) = Default::default();
-        Self { signer, is_sent: |_, _| true, current, sharing, answers, last, recent, quotas }
+        Self {
+            signer,
+            listens: |_| true,
+            is_sent: |_| true,
+            current,
+            sharing,
+            answers,
+            last,
+            recent,
+            quotas,
+        }
     }
 
     pub(super) fn note_executed(&mut self, name: Digest, request: Request, takes_shared: bool) {
+        if !(self.listens)(request.client) {
+            return;
+        }
         let (content, path) = shared::split(&request.command);
         if takes_shared && path.is_some() && content.len() <= shared::MOST_CONTENT {
             self.sharing.insert(name);
@@ -60,7 +75,7 @@ impl Replies {
         client: ClientId,
         name: Digest,
     ) -> Option<()> {
-        let last = council.answer(client)?;
+        let last = council.answer(client).filter(|_| (self.listens)(client))?;
         let (sequence, at) = (last.sequence, last.at);
         let answer = match &last.response {
             Some(response) => Said::Done(response.clone()),
@@ -89,9 +104,12 @@ impl Replies {
     /// Signs the answers of a step together, and sends them.
     pub(super) fn send(&mut self, effects: &mut Vec<Effect>) {
         (self.current, self.sharing) = Default::default();
+        if self.answers.is_empty() {
+            return;
+        }
         let (sent, kept): (Vec<_>, Vec<_>) = std::mem::take(&mut self.answers)
             .into_iter()
-            .partition(|it| (self.is_sent)(it.client, &it.result));
+            .partition(|it| (self.is_sent)(&it.result));
         let kept = kept.into_iter().filter_map(|it| it.without_signature(self.signer.slot()));
         for reply in self.signer.replies(sent).into_iter().chain(kept).map(Arc::new) {
             if reply.content().len() <= SHORT {

@@ -45,10 +45,15 @@ fn name_if_accepted(result: &[u8]) -> Option<&[u8]> {
         .then_some(name)
 }
 
-/// Whether this result of the council goes to its client. Members read the effect of their own requests from the charter.
-pub(super) fn is_sent(client: ClientId, result: &[u8]) -> bool {
+/// Whether a client reads replies. Members read the effect of their own requests from the charter.
+pub(super) fn listens(client: ClientId) -> bool {
     let slot = Slot::new(client.number() as u8);
-    ![client_of(slot), lister_of(slot)].contains(&client) && name_if_accepted(result).is_none()
+    ![client_of(slot), lister_of(slot)].contains(&client)
+}
+
+/// Whether this result of the council goes to its client.
+pub(super) fn is_sent(result: &[u8]) -> bool {
+    name_if_accepted(result).is_none()
 }
 
 /// Such commands, by their client and their position in the council.
@@ -91,7 +96,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
                 self.unchecked.push(place);
                 None
             }
-            None => is_sent(reply.client, reply.content()).then_some(Effect::Reply(reply)),
+            None => Some(Effect::Reply(reply)),
         }
     }
 

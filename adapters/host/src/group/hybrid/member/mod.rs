@@ -98,6 +98,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         node: raft::Participant<S, M, H>,
     ) -> Self {
         (council.host.replies.is_sent, council.core.gathers) = (accepted::is_sent, true);
+        council.host.replies.listens = accepted::listens;
         council.host.is_outdated =
             |rules, client, sequence| rules.charter().is_outdated(client, sequence);
         let config = council.council().pbft().config();

@@ -45,8 +45,7 @@ impl<C: Serialize + serde::de::DeserializeOwned> Packet<C> {
     #[doc(hidden)]
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
-        // Encoding into memory cannot fail.
-        postcard::to_stdvec(self).unwrap_or_default()
+        crate::wire::frame::bytes_of(self)
     }
 
     /// The packet in these bytes.

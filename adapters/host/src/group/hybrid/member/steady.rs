@@ -7,6 +7,7 @@ use crate::group::Stopped;
 use crate::group::hybrid::core::GroupHolder;
 use crate::group::raft::member::{Host, Inbox};
 use crate::service::Service;
+use crate::service::rules::Edition;
 use quorate::codec::Codec;
 use quorate::time::{Instant, Now};
 
@@ -14,6 +15,7 @@ use quorate::time::{Instant, Now};
 #[derive(Clone, Copy)]
 pub(crate) struct Steady {
     pub(crate) deadline: Option<Instant>,
+    known: Option<Edition>,
 }
 
 impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, H> {
@@ -35,7 +37,15 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
 
     /// Call this at the end of a whole turn.
     pub(crate) fn note_steady(&mut self) {
-        self.steady = self.is_settled().then(|| Steady { deadline: self.council.deadline() });
+        self.steady = None;
+        self.steady = self
+            .is_settled()
+            .then(|| Steady { deadline: self.council.deadline(), known: self.known_rules() });
+    }
+
+    /// The highest rules that its council has, or has begun to take.
+    pub(crate) fn known_rules(&self) -> Option<Edition> {
+        self.steady.map_or_else(|| self.council.rules().map(|it| it.known), |it| it.known)
     }
 
     /// As [`turn`](Self::turn). `None` if a whole turn must follow.
@@ -44,8 +54,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         now: Now,
         inbox: &mut Inbox<S>,
     ) -> Result<Option<bool>, Stopped> {
-        let Some(Steady { deadline }) = self.steady else { return Ok(None) };
+        let Some(Steady { deadline, known }) = self.steady else { return Ok(None) };
         debug_assert!(self.is_settled() && deadline == self.council.deadline());
+        debug_assert!(known == self.council.rules().map(|it| it.known));
         if deadline.is_some_and(|at| at <= self.clock.at(now).mono)
             || self.wiring.deadline().is_some()
         {

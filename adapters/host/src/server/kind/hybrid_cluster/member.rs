@@ -223,6 +223,17 @@ struct ScheduledMember<S: Service<Command: Codec>> {
 }
 
 impl<S: Service<Command: Codec>> ScheduledMember<S> {
+    /// Frees what a burst has left.
+    fn shrink(&mut self) {
+        let member = &mut self.served.member;
+        self.served.inbox.events.shrink_to_fit();
+        member.node.host.network.shrink_to_fit();
+        member.node.host.tasks.shrink_to_fit();
+        if member.steady.is_some() {
+            member.council.shrink();
+        }
+    }
+
     /// Passes on the critical commands that wait to be admitted.
     fn admit(&mut self, now: Now) {
         if self.served.member.has_all_clients() {
@@ -310,9 +321,7 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
 
     fn tick(&mut self) {
         self.is_swept = true;
-        self.served.inbox.events.shrink_to_fit();
-        self.served.member.node.host.network.shrink_to_fit();
-        self.served.member.node.host.tasks.shrink_to_fit();
+        self.shrink();
     }
 
     fn hand_over(&mut self) {
@@ -428,9 +437,10 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
                 || opening.commands.iter().any(|it| it.client != ClientId::ZERO)
                 || replica.raft().log().last().index.above(opening.end.entry.index) > LONG_EPOCH
         };
-        self.served.member.council.rules().is_some_and(|it| {
-            it.known.version < rules.version || (rules.exceeds(it.known) && is_used())
-        })
+        self.served
+            .member
+            .known_rules()
+            .is_some_and(|it| it.version < rules.version || (rules.exceeds(it) && is_used()))
     }
 
     fn raise_rules(&mut self, now: Now, to: Edition) {

@@ -26,6 +26,7 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
             && !self.is_swept
             && self.held.is_empty()
             && silent == self.silent;
+        let was_quiesced = self.raft().is_quiesced();
         if !is_steady {
             self.served.member.council.defer_signing();
             self.hold_wishes(now.mono, silent);
@@ -43,6 +44,9 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
         self.served.inbox.events.extend(later);
         let goes_on = goes_on?;
         self.watch(now, silent);
+        if !was_quiesced && self.raft().is_quiesced() {
+            self.shrink();
+        }
         if let Some(line) =
             self.served.conclude(now)?.filter(|_| self.served.group == GroupId::ZERO)
         {
