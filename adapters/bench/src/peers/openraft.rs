@@ -1,17 +1,19 @@
-//! openraft 0.9.26 on a current-thread runtime. The log is a vector, nodes call each other directly instead
+//! openraft 0.10.2 on a current-thread runtime. The log is a vector, nodes call each other directly instead
 //! of over a network, log lines are compiled out, and there are no heartbeats under load.
 
 use crate::load::Measured;
-use openraft::error::{Fatal, RPCError, RaftError, ReplicationClosed, StreamingError};
+use futures_util::{Stream, TryStreamExt as _};
+use openraft::alias::{EntryOf, LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf};
+use openraft::errors::{RPCError, ReplicationClosed, StreamingError};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, VoteRequest, VoteResponse,
 };
-use openraft::storage::{LogFlushed, RaftLogStorage, RaftStateMachine};
+use openraft::storage::{EntryResponder, IOFlushed, RaftLogStorage, RaftStateMachine};
 use openraft::{
-    BasicNode, Config, Entry, EntryPayload, LogId, LogState, OptionalSend, Raft, RaftLogReader,
-    RaftNetwork, RaftNetworkFactory, RaftSnapshotBuilder, Snapshot, SnapshotMeta, SnapshotPolicy,
-    StorageError, StoredMembership, Vote,
+    BasicNode, Config, EntryPayload, LogState, OptionalSend, Raft, RaftLogReader,
+    RaftNetworkFactory, RaftNetworkV2, RaftSnapshotBuilder, Snapshot, SnapshotMeta, SnapshotPolicy,
+    StoredMembership,
 };
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -21,11 +23,14 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, RwLock};
 use std::time::Duration;
 
-openraft::declare_raft_types!(pub(crate) Types: D = Vec<u8>, R = (), SnapshotData = Vec<u8>);
+openraft::declare_raft_types!(pub(crate) Types: D = String, R = ());
+
+/// 64 bytes. openraft needs a command that it can display.
+const COMMAND: &str = "7777777777777777777777777777777777777777777777777777777777777777";
 
 type Id = u64;
-type Stored<T> = Result<T, StorageError<Id>>;
-type Called<T> = Result<T, RPCError<Id, BasicNode, RaftError<Id>>>;
+type Stored<T> = std::io::Result<T>;
+type Called<T> = Result<T, RPCError<Types>>;
 
 #[derive(Clone, Default)]
 struct Log(Arc<Mutex<Held>>);
@@ -33,9 +38,9 @@ struct Log(Arc<Mutex<Held>>);
 #[derive(Default)]
 struct Held {
     first: u64,
-    entries: Vec<Entry<Types>>,
-    purged: Option<LogId<Id>>,
-    vote: Option<Vote<Id>>,
+    entries: Vec<EntryOf<Types>>,
+    purged: Option<LogIdOf<Types>>,
+    vote: Option<VoteOf<Types>>,
 }
 
 impl Log {
@@ -45,10 +50,14 @@ impl Log {
 }
 
 impl RaftLogReader<Types> for Log {
+    async fn read_vote(&mut self) -> Stored<Option<VoteOf<Types>>> {
+        Ok(self.held(|log| log.vote))
+    }
+
     async fn try_get_log_entries<B: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: B,
-    ) -> Stored<Vec<Entry<Types>>> {
+    ) -> Stored<Vec<EntryOf<Types>>> {
         Ok(self.held(|log| {
             let end = log.first + log.entries.len() as u64;
             let from = match range.start_bound() {
@@ -82,33 +91,31 @@ impl RaftLogStorage<Types> for Log {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote<Id>) -> Stored<()> {
+    async fn save_vote(&mut self, vote: &VoteOf<Types>) -> Stored<()> {
         self.held(|log| log.vote = Some(*vote));
         Ok(())
     }
 
-    async fn read_vote(&mut self) -> Stored<Option<Vote<Id>>> {
-        Ok(self.held(|log| log.vote))
-    }
-
-    async fn append<I>(&mut self, entries: I, flushed: LogFlushed<Types>) -> Stored<()>
+    async fn append<I>(&mut self, entries: I, flushed: IOFlushed<Types>) -> Stored<()>
     where
-        I: IntoIterator<Item = Entry<Types>> + OptionalSend,
+        I: IntoIterator<Item = EntryOf<Types>> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
         self.held(|log| log.entries.extend(entries));
-        flushed.log_io_completed(Ok(()));
+        flushed.io_completed(Ok(()));
         Ok(())
     }
 
-    async fn truncate(&mut self, from: LogId<Id>) -> Stored<()> {
+    async fn truncate_after(&mut self, last: Option<LogIdOf<Types>>) -> Stored<()> {
         self.held(|log| {
-            log.entries.truncate(usize::try_from(from.index - log.first).unwrap_or(0));
+            log.entries.truncate(
+                usize::try_from(last.map_or(0, |it| it.index + 1 - log.first)).unwrap_or(0),
+            );
         });
         Ok(())
     }
 
-    async fn purge(&mut self, up_to: LogId<Id>) -> Stored<()> {
+    async fn purge(&mut self, up_to: LogIdOf<Types>) -> Stored<()> {
         self.held(|log| {
             log.entries.drain(..usize::try_from(up_to.index + 1 - log.first).unwrap_or(0));
             (log.first, log.purged) = (up_to.index + 1, Some(up_to));
@@ -119,37 +126,37 @@ impl RaftLogStorage<Types> for Log {
 
 #[derive(Clone, Default)]
 struct Counter {
-    last: Option<LogId<Id>>,
-    membership: StoredMembership<Id, BasicNode>,
+    last: Option<LogIdOf<Types>>,
+    membership: StoredMembershipOf<Types>,
     count: Arc<AtomicU64>,
 }
 
 impl RaftSnapshotBuilder<Types> for Counter {
-    async fn build_snapshot(&mut self) -> Stored<Snapshot<Types>> {
-        let meta = SnapshotMeta {
-            last_log_id: self.last,
-            last_membership: self.membership.clone(),
-            snapshot_id: String::new(),
-        };
-        Ok(Snapshot { meta, snapshot: Box::default() })
+    type SnapshotData = ();
+
+    async fn build_snapshot(&mut self) -> Stored<SnapshotOf<Types, ()>> {
+        let meta =
+            SnapshotMeta { last_log_id: self.last, last_membership: self.membership.clone() };
+        Ok(Snapshot { meta, snapshot: () })
     }
 }
 
 impl RaftStateMachine<Types> for Counter {
+    type SnapshotData = ();
+
     type SnapshotBuilder = Self;
 
     async fn applied_state(
         &mut self,
-    ) -> Stored<(Option<LogId<Id>>, StoredMembership<Id, BasicNode>)> {
+    ) -> Stored<(Option<LogIdOf<Types>>, StoredMembershipOf<Types>)> {
         Ok((self.last, self.membership.clone()))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Stored<Vec<()>>
+    async fn apply<S>(&mut self, mut entries: S) -> Stored<()>
     where
-        I: IntoIterator<Item = Entry<Types>> + OptionalSend,
-        I::IntoIter: OptionalSend,
+        S: Stream<Item = Stored<EntryResponder<Types>>> + Unpin + OptionalSend,
     {
-        let apply = |entry: Entry<Types>| {
+        while let Some((entry, responder)) = entries.try_next().await? {
             self.last = Some(entry.log_id);
             match entry.payload {
                 EntryPayload::Normal(_) => {
@@ -160,27 +167,20 @@ impl RaftStateMachine<Types> for Counter {
                 }
                 EntryPayload::Blank => {}
             }
-        };
-        Ok(entries.into_iter().map(apply).collect())
+            responder.into_iter().for_each(|it| it.send(()));
+        }
+        Ok(())
     }
 
     async fn get_snapshot_builder(&mut self) -> Self {
         self.clone()
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Stored<Box<Vec<u8>>> {
-        Ok(Box::default())
-    }
-
-    async fn install_snapshot(
-        &mut self,
-        _: &SnapshotMeta<Id, BasicNode>,
-        _: Box<Vec<u8>>,
-    ) -> Stored<()> {
+    async fn install_snapshot(&mut self, _: &SnapshotMetaOf<Types>, (): ()) -> Stored<()> {
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> Stored<Option<Snapshot<Types>>> {
+    async fn get_current_snapshot(&mut self) -> Stored<Option<SnapshotOf<Types, ()>>> {
         Ok(None)
     }
 }
@@ -188,7 +188,7 @@ impl RaftStateMachine<Types> for Counter {
 /// Finds the node for a call.
 #[derive(Clone, Default)]
 struct Router {
-    nodes: Arc<RwLock<BTreeMap<Id, Raft<Types>>>>,
+    nodes: Arc<RwLock<BTreeMap<Id, Raft<Types, Counter>>>>,
     calls: Arc<AtomicU64>,
 }
 
@@ -196,7 +196,7 @@ struct Router {
 struct Line(Router, Id);
 
 impl Line {
-    fn node(&self) -> Raft<Types> {
+    fn node(&self) -> Raft<Types, Counter> {
         self.0.calls.fetch_add(1, Relaxed);
         self.0.nodes.read().expect("no thread panics with the lock")[&self.1].clone()
     }
@@ -210,26 +210,32 @@ impl RaftNetworkFactory<Types> for Router {
     }
 }
 
-impl RaftNetwork<Types> for Line {
+impl RaftNetworkV2<Types> for Line {
+    type SnapshotData = ();
+
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Called<AppendEntriesResponse<Id>> {
+    ) -> Called<AppendResult<Types>> {
         Ok(self.node().append_entries(request).await.expect("no node stops"))
     }
 
-    async fn vote(&mut self, request: VoteRequest<Id>, _: RPCOption) -> Called<VoteResponse<Id>> {
+    async fn vote(
+        &mut self,
+        request: VoteRequest<Types>,
+        _: RPCOption,
+    ) -> Called<VoteResponse<Types>> {
         Ok(self.node().vote(request).await.expect("no node stops"))
     }
 
     async fn full_snapshot(
         &mut self,
-        _: Vote<Id>,
-        _: Snapshot<Types>,
+        _: VoteOf<Types>,
+        _: SnapshotOf<Types, ()>,
         _: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _: RPCOption,
-    ) -> Result<SnapshotResponse<Id>, StreamingError<Types, Fatal<Id>>> {
+    ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         unreachable!("no node needs a snapshot")
     }
 }
@@ -245,7 +251,7 @@ pub(crate) fn commit(nodes: usize, clients: u64, count: u64) -> Measured {
             let (leader, next) = (nodes[0].clone(), next.clone());
             tokio::spawn(async move {
                 while next.fetch_add(1, Relaxed) < count {
-                    leader.client_write(vec![7; 64]).await.expect("leads");
+                    leader.client_write(COMMAND.to_owned()).await.expect("leads");
                 }
             })
         };
@@ -262,7 +268,7 @@ pub(crate) fn commit(nodes: usize, clients: u64, count: u64) -> Measured {
     })
 }
 
-async fn group(count: u64) -> (Router, Vec<Raft<Types>>, Vec<Arc<AtomicU64>>) {
+async fn group(count: u64) -> (Router, Vec<Raft<Types, Counter>>, Vec<Arc<AtomicU64>>) {
     let config = Config {
         snapshot_policy: SnapshotPolicy::Never,
         max_payload_entries: 4_096,
