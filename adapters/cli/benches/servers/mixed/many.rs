@@ -105,10 +105,9 @@ async fn normal(both: [&Nodes; 2], groups: usize, slices: u32) -> Result<(), Fai
     ] {
         let mut rows: Vec<(Call, Cost)> = Vec::new();
         for nodes in both {
-            rows.push((
-                warm(clients::normal_in_all(nodes, groups)?, groups * each).await?,
-                Cost::default(),
-            ));
+            let call = warm(clients::normal_in_all(nodes, groups)?, groups * each).await?;
+            Cost::default().add(nodes, call.run(Clients(groups * each), SECOND)).await;
+            rows.push((call, Cost::default()));
         }
         for _ in 0..slices {
             for (nodes, (call, cost)) in both.iter().zip(&mut rows) {

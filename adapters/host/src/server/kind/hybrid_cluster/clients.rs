@@ -1,6 +1,7 @@
 //! What a node does with the frames of its clients: it finds the group, or says why it cannot.
 
 use super::HybridClusterNode;
+use super::intake::{Offered, Sender};
 use super::port::Port;
 use super::replica::Replica;
 use crate::config::hybrid_cluster::CLERK;
@@ -24,6 +25,23 @@ use quorate::pbft::statement::CLIENT;
 
 const ONLY_SIGNED: &str = "nodes of this cluster may lie, so only its operator changes it; use `quorate group` or `quorate cluster`, with \
                            --config and --key";
+
+const CROWDED: &str = "the node has requests for too many groups; try again later";
+
+fn number_of(request: &[u8]) -> Result<u64, frame::Error> {
+    postcard::take_from_bytes(request).map(|it| it.0).map_err(|_| frame::Error::Malformed)
+}
+
+fn reply(
+    io: &mut Io,
+    to: ConnectionId,
+    (group, request): (GroupId, &[u8]),
+    body: ReplyBody<(), ()>,
+) -> Result<(), frame::Error> {
+    let frame = frame::encode(Kind::Reply, group, &Reply { number: number_of(request)?, body });
+    frame.into_iter().for_each(|it| io.reply(to, it));
+    Ok(())
+}
 
 impl HybridClusterNode {
     /// Answers the first frame on the port for normal commands.
@@ -49,35 +67,53 @@ impl HybridClusterNode {
         (id, role): (ConnectionId, Option<Role>),
         (group, body): (GroupId, &[u8]),
     ) -> Result<(), frame::Error> {
-        let (number, _) =
-            postcard::take_from_bytes::<u64>(body).map_err(|_| frame::Error::Malformed)?;
+        let number = number_of(body)?;
         let role = if role == Some(Role::Administer) {
             role
         } else {
             role.max(io.connections.guest(id).role(group))
         };
-        let mut answer = match group {
+        let answer = match group {
             _ if number == IDENTITY => Some(self.identity(group).ok_or(frame::Error::Closed)?),
             _ if number == CENSUS && role.is_some() => {
                 Some(ReplyBody::Busy(self.census(io.now.mono).to_string()))
             }
             DIRECTORY => self.before_directory(io, body),
-            _ => None,
+            _ if role.is_none() || self.groups.get(group).is_none() => None,
+            _ => match self.groups.intake.offer(io.now.mono, group, (id, role), body) {
+                Offered::Passes => None,
+                Offered::Waits => return Ok(()),
+                Offered::Refused => Some(ReplyBody::Busy(CROWDED.to_owned())),
+            },
         };
-        if answer.is_none() {
-            match self.started(io, group).and_then(Replica::member_mut) {
-                Some(member) => return member.request(io, (id, role), body),
-                None => {
-                    answer =
-                        self.status_elsewhere(group, body).or_else(|| Some(self.elsewhere(group)))
+        match answer {
+            Some(answer) => reply(io, id, (group, body), answer),
+            None => self.pass_on(io, (id, role), (group, body)),
+        }
+    }
+
+    /// Passes on the requests that have waited, as far as there is room.
+    pub(super) fn admit_requests(&mut self, io: &mut Io) {
+        while let Some((group, all)) = self.groups.intake.admit(io.now.mono) {
+            for (from, body) in all {
+                if let Err(error) = self.pass_on(io, from, (group, &body)) {
+                    io.fail(from.0, &error);
                 }
             }
         }
-        answer
-            .into_iter()
-            .filter_map(|body| frame::encode(Kind::Reply, group, &Reply { number, body }).ok())
-            .for_each(|it| io.reply(id, it));
-        Ok(())
+    }
+
+    fn pass_on(
+        &mut self,
+        io: &mut Io,
+        from: Sender,
+        (group, body): (GroupId, &[u8]),
+    ) -> Result<(), frame::Error> {
+        if let Some(member) = self.started(io, group).and_then(Replica::member_mut) {
+            return member.request(io, from, body);
+        }
+        let answer = self.status_elsewhere(group, body).unwrap_or_else(|| self.elsewhere(group));
+        reply(io, from.0, (group, body), answer)
     }
 
     /// The replica of a group for which a client has a request. It starts without waiting in line.

@@ -1,6 +1,7 @@
 //! The replicas of a node: which of them it has, and which of them need a turn.
 
 use super::gate::{Gate, Line, MOST_AT_ONCE};
+use super::intake::Intake;
 use super::member::{Allowance, AnyMember, Recipe};
 use super::outlet::Outlet;
 use super::replica::{Origin, Replica};
@@ -23,6 +24,8 @@ use std::sync::Arc;
 
 /// How often each group takes a turn although it is idle. It then saves what it has applied, and looks at the clocks.
 const SWEEP: Span = Span::secs(5);
+/// A node with more groups than this sweeps so many at a time, so that the busy ones do not wait for thousands of idle ones.
+const SWEPT: usize = 128;
 /// A step of the civil clock by so much gives each group a turn at once, because a group with a lease must write it down (C19).
 const STEP: Span = Span::millis(10);
 
@@ -87,6 +90,7 @@ pub(super) struct Groups {
     /// By the number of the record that each group waits for.
     awaited: SortedSet<(u64, GroupId)>,
     pub(super) gate: Gate,
+    pub(super) intake: Intake,
     /// The group of the last request of a client, and until when the groups share each turn.
     asked: (GroupId, Instant),
     /// How many requests each group takes in this turn.
@@ -95,7 +99,8 @@ pub(super) struct Groups {
     served: usize,
     thrift_until: Instant,
     sweep_at: Instant,
-    /// How far the civil clock was ahead of the monotonic one then, in microseconds.
+    sweep_from: GroupId,
+    /// How far the civil clock was ahead of the monotonic one when the sweep began, in microseconds.
     offset: Option<i128>,
 }
 
@@ -125,6 +130,7 @@ impl Groups {
         let gate = Gate::new(io.now.mono, out.own.clock.clone(), config.directory.council.timeout);
         let (all, stirred, timers, awaited) = Default::default();
         let mut it = Self {
+            intake: Intake::new(super::election_timeout(&config)),
             config,
             recipe,
             directory,
@@ -144,6 +150,7 @@ impl Groups {
             served: 0,
             thrift_until: Instant::ORIGIN,
             sweep_at: Instant::ORIGIN,
+            sweep_from: DIRECTORY,
             offset: None,
         };
         it.add(DIRECTORY, first);
@@ -312,10 +319,17 @@ impl Groups {
         let has_stepped = offset
             .zip(self.offset)
             .is_some_and(|(now, then)| now.abs_diff(then) >= STEP.as_micros().into());
-        if has_stepped || now.mono >= self.sweep_at {
-            (self.sweep_at, self.offset) = (now.mono.after(SWEEP), offset);
-            self.for_each(Replica::sweep);
+        if !has_stepped && now.mono < self.sweep_at {
+            return;
         }
+        let (from, count) =
+            if has_stepped { (DIRECTORY, usize::MAX) } else { (self.sweep_from, SWEPT) };
+        self.offset = if from == DIRECTORY { offset } else { self.offset };
+        let mut rest = self.all.range(from..).map(|it| *it.0);
+        let due = Vec::from_iter(rest.by_ref().take(count));
+        self.sweep_from = rest.next().unwrap_or(DIRECTORY);
+        self.sweep_at = now.mono.after(SWEEP.divided(self.all.len().div_ceil(SWEPT) as u64));
+        due.into_iter().for_each(|it| self.get_mut(it).into_iter().for_each(Replica::sweep));
     }
 
     /// Notes a client's request for a group.
@@ -461,6 +475,7 @@ impl Groups {
                 requests: self.share,
                 thrift: group != DIRECTORY && io.now.mono < self.thrift_until,
                 version: self.expected_version,
+                doubt: group == DIRECTORY || !self.intake.is_crowded(io.now.mono),
                 ..may
             },
             silent,
@@ -477,6 +492,7 @@ impl Groups {
         how.0.campaign |= campaigns_at.is_some()
             && *campaigns_at == replica.member().and_then(|it| it.raft().deadline());
         replica.turn(io, out, how)?;
+        self.intake.note(group, || replica.member().is_some_and(AnyMember::has_requests));
         out.observer.follow(io.now.mono, group, replica.member().map(AnyMember::raft));
         if let Some(it) = replica.member().filter(|it| it.needs_rules(self.rules)) {
             let is_idle = self.rules.version > 1 && !it.has_clients();
@@ -512,6 +528,7 @@ impl Groups {
             own,
             of_councils.map(|it| self.gate.when(it)),
             self.gate.deadline(),
+            self.intake.deadline(),
             self.to_raise.first().map(|_| self.raise_at),
         ];
         times.into_iter().flatten().fold(self.sweep_at, Instant::min)

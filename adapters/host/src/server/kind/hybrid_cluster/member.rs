@@ -54,6 +54,8 @@ pub(super) struct Allowance {
     /// Critical commands, although the group is not busy.
     pub(super) work: bool,
     pub(super) campaign: bool,
+    /// To wake because a client has asked, and to check its leader. Otherwise it does so at the next sweep at the latest.
+    pub(super) doubt: bool,
     /// To wait for the reports of all members before it proposes.
     pub(super) gather: bool,
     /// To save messages rather than time: a leader tells a commit with its next entries, and sends half as many heartbeats.
@@ -180,6 +182,8 @@ pub(super) trait AnyMember: Send {
     fn rules(&self) -> Edition;
     /// As [`council::Member::expected_version`].
     fn expected_version(&self) -> u32;
+    /// Whether normal requests are under way that a quorum may answer.
+    fn has_requests(&self) -> bool;
     /// Whether clients use the group at present.
     fn has_clients(&self) -> bool;
     /// Whether the application has panicked.
@@ -208,7 +212,7 @@ struct ScheduledMember<S: Service<Command: Codec>> {
     served: ServedMember<S>,
     /// The newest critical command of each client that waits to be admitted.
     held: SortedMap<ClientId, (Slot, Heard<Rules<S>>)>,
-    /// Whether a client or the council has had a request since the last turn.
+    /// Whether a client or the council has had a request since it was last awake.
     is_asked: bool,
     is_swept: bool,
     /// The followers that lacked entries when this leader was last awake.
@@ -413,6 +417,12 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
 
     fn expected_version(&self) -> u32 {
         self.served.member.council.expected_version()
+    }
+
+    fn has_requests(&self) -> bool {
+        !self.is_cut_off()
+            && (self.served.member.node.driver.has_requests()
+                || !self.served.inbox.events.is_empty())
     }
 
     fn has_clients(&self) -> bool {

@@ -8,6 +8,7 @@ mod clients;
 mod drafts;
 mod gate;
 mod groups;
+mod intake;
 mod liveness;
 mod member;
 mod observing;
@@ -88,6 +89,10 @@ pub(in crate::server) struct HybridClusterNode {
     interface: Vec<u8>,
 }
 
+fn election_timeout(config: &Config) -> Span {
+    Span::millis(config.directory.node.group.heartbeat_timeout_ms.unwrap_or(crate::config::LAN_MS))
+}
+
 impl HybridClusterNode {
     /// A node that founds its cluster, or that joins through the node at this address. The secret must be random.
     pub(in crate::server) fn open<S: Service<Command: Codec>>(
@@ -125,9 +130,7 @@ impl HybridClusterNode {
         let join = join.filter(|_| groups.member(DIRECTORY).is_none());
         let search = |member| Search::beginning_at(file, None, 0).of_newcomer(member);
         Ok(Self {
-            liveness: Liveness::new(Span::millis(
-                file.node.group.heartbeat_timeout_ms.unwrap_or(crate::config::LAN_MS),
-            )),
+            liveness: Liveness::new(election_timeout(&config)),
             newcomer: join.is_some().then_some((0, now.after(newcomer::TELLS))),
             searching: join
                 .map(|it| Searching::every(newcomer::BETWEEN, now, file.clone(), search(it))),
@@ -287,6 +290,7 @@ impl HybridClusterNode {
                 self.liveness.silent.and(self.out.accused),
             );
         }
+        self.admit_requests(io);
         self.groups.turn(io, &mut self.out, self.liveness.silent)?;
         self.sign_drafts(io);
         if io.now.mono >= self.out.observer.look_at {
@@ -350,6 +354,8 @@ impl Node for HybridClusterNode {
             }
             Event::Stop => {
                 self.must_stop = true;
+                self.groups.intake.open();
+                self.admit_requests(io);
                 self.groups.for_each(Replica::hand_over);
             }
             _ => {}

@@ -43,7 +43,7 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
             short.and_then(Result::transpose).unwrap_or_else(|| self.whole_turn(now, may, silent));
         self.served.inbox.events.extend(later);
         let goes_on = goes_on?;
-        self.watch(now, silent);
+        self.watch(now, silent, may.doubt || self.is_swept || self.is_busy());
         if !was_quiesced && self.raft().is_quiesced() {
             self.shrink();
         }
@@ -106,7 +106,7 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
 
     /// Wakes a quiesced member that has a reason to doubt its leader, or a leader that may have no quorum (K6). At a sweep, a leader also
     /// tries again to reach the followers that it has left behind.
-    fn watch(&mut self, now: Now, silent: Members) {
+    fn watch(&mut self, now: Now, silent: Members, may_doubt: bool) {
         let raft = self.raft();
         if !raft.is_quiesced() {
             self.lagging = raft
@@ -119,9 +119,11 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
         let (raft, [members, _]) = (self.raft(), self.served.member.group().members());
         let doubts = match raft.leads() {
             true => has_left_behind || silent.shared(members).len() > quorum::liars(members.len()),
-            false => self.is_asked || raft.leader().is_some_and(|it| silent.contains(it)),
+            false => {
+                (self.is_asked && may_doubt) || raft.leader().is_some_and(|it| silent.contains(it))
+            }
         };
-        self.is_asked = false;
+        self.is_asked &= !doubts && !may_doubt && raft.is_quiesced();
         if doubts {
             self.served.member.unquiesce(now);
         }
