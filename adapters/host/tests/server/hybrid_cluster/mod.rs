@@ -3,6 +3,7 @@
 mod annex;
 mod batches;
 mod clock_steps;
+mod intake;
 mod life;
 mod load;
 mod restored;

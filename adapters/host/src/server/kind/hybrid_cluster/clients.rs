@@ -15,7 +15,7 @@ use crate::server::handshake::cluster::welcome_client;
 use crate::server::io::ConnectionId;
 use crate::signing::Speaker;
 use crate::tls::Role;
-use crate::wire::diagnostics::{CENSUS, FIGURES, IDENTITY, WAITING};
+use crate::wire::diagnostics::{CENSUS, FIGURES, IDENTITY, Question, WAITING};
 use crate::wire::frame::{self, Kind};
 use crate::wire::introduction::FirstFrame;
 use crate::wire::protocol::{Ask, Reply, ReplyBody, Request, Welcome};
@@ -30,6 +30,14 @@ const CROWDED: &str = "the node has requests for too many groups; try again late
 
 fn number_of(request: &[u8]) -> Result<u64, frame::Error> {
     postcard::take_from_bytes(request).map(|it| it.0).map_err(|_| frame::Error::Malformed)
+}
+
+/// Whether a request only asks what the node knows. Its client would take a refusal for the answer.
+fn is_question(request: &[u8]) -> bool {
+    frame::decode::<Request<(), ()>>(request).is_ok_and(|it| {
+        matches!(it.ask, Ask::Status | Ask::Members)
+            && !matches!(Question::under(it.number), Question::Confirm | Question::Transfer(_))
+    })
 }
 
 fn reply(
@@ -79,7 +87,7 @@ impl HybridClusterNode {
                 Some(ReplyBody::Busy(self.census(io.now.mono).to_string()))
             }
             DIRECTORY => self.before_directory(io, body),
-            _ if role.is_none() || self.groups.get(group).is_none() => None,
+            _ if role.is_none() || self.groups.get(group).is_none() || is_question(body) => None,
             _ => match self.groups.intake.offer(io.now.mono, group, (id, role), body) {
                 Offered::Passes => None,
                 Offered::Waits => return Ok(()),
@@ -112,6 +120,7 @@ impl HybridClusterNode {
         if let Some(member) = self.started(io, group).and_then(Replica::member_mut) {
             return member.request(io, from, body);
         }
+        self.groups.intake.note(group, || false);
         let answer = self.status_elsewhere(group, body).unwrap_or_else(|| self.elsewhere(group));
         reply(io, from.0, (group, body), answer)
     }

@@ -237,6 +237,7 @@ impl Groups {
         for group in Vec::from_iter(gone.map(|it| it.0)) {
             let Some(mut it) = self.all.remove(&group) else { continue };
             self.gate.note(group, false);
+            self.intake.note(group, || false);
             self.timers
                 .iter_mut()
                 .zip(&mut it.timers)

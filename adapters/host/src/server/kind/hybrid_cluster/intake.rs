@@ -16,12 +16,18 @@ const PLACES: u64 = 64;
 /// How many requests wait for one group, and for all.
 const OF_A_GROUP: usize = 1_024;
 const IN_ALL: usize = 16_384;
+/// How many bytes wait for one group, so that its long requests leave room for those of others.
+const BYTES_OF_A_GROUP: u64 = WAITING_BYTES / 4;
 /// No further group joins the line while the first has waited so long. A client repeats its request after twice that time.
 const LONGEST: Span = Span::millis(500);
 
 /// The connection of a client, and its role.
 pub(super) type Sender = (ConnectionId, Option<Role>);
 type Requests = Vec<(Sender, Vec<u8>)>;
+
+fn bytes_in(all: &Requests) -> u64 {
+    all.iter().map(|it| it.1.len() as u64).sum()
+}
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Offered {
@@ -75,10 +81,12 @@ impl Intake {
         self.crowded_until = now.after(self.timeout);
         let own = self.waiting.get(&group).map_or(0, Vec::len);
         let is_slow = own == 0 && self.line.front().is_some_and(|it| now.since(it.1) > LONGEST);
+        let is_heavy = |bytes| bytes + body.len() as u64 > BYTES_OF_A_GROUP;
         if is_slow
             || own >= OF_A_GROUP
             || self.count >= IN_ALL
             || self.bytes + body.len() as u64 > WAITING_BYTES
+            || (is_heavy(self.bytes) && is_heavy(self.waiting.get(&group).map_or(0, bytes_in)))
         {
             return Offered::Refused;
         }
@@ -100,7 +108,7 @@ impl Intake {
         let (group, _) = self.has_room().then(|| self.line.pop_front())??;
         let all = self.waiting.remove(&group)?;
         self.count -= all.len();
-        self.bytes -= all.iter().map(|it| it.1.len() as u64).sum::<u64>();
+        self.bytes -= bytes_in(&all);
         self.placed.insert(group, now.after(self.timeout));
         self.crowded_until = now.after(self.timeout);
         Some((group, all))
@@ -183,7 +191,8 @@ mod tests {
         };
         assert_eq!(taken(|_| [0, 100, 1]), OF_A_GROUP);
         assert_eq!(taken(|nth| [0, 100 + nth % 100, 1]), IN_ALL);
-        assert_eq!(taken(|_| [0, 100, WAITING_BYTES / 4]), 4);
+        assert_eq!(taken(|nth| [0, 100 + nth, WAITING_BYTES / 4]), 4);
+        assert_eq!(taken(|_| [0, 100, WAITING_BYTES / 16]), 4);
         assert_eq!(taken(|nth| [nth, 100 + nth, 1]), 501);
     }
 }
