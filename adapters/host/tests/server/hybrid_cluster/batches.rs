@@ -76,6 +76,7 @@ impl<S: Service<Command: Codec>> Program<S> {
     /// Asks for something else, so that the next commands wait.
     fn occupy(&mut self, rig: &Rig) {
         self.ask(rig, super::acquire(ANN, WITHIN), WITHIN);
+        self.client.tick(rig.world.now());
     }
 
     /// Sends these commands in one request, which no node has read yet.
@@ -116,7 +117,21 @@ fn more_commands_than_a_batch_holds_get_their_own_responses_in_few_epochs() {
     let before = rig.figure(1, 1, "epochs_opened");
     (0..130).for_each(|_| ann.ask(rig, increment(), WITHIN));
     assert_eq!(ann.counts(rig, 130), counts(1..=130));
-    assert_eq!(rig.figure(1, 1, "epochs_opened") - before, 4);
+    assert_eq!(rig.figure(1, 1, "epochs_opened") - before, 3);
+}
+
+#[test]
+fn commands_that_are_asked_together_take_one_epoch() {
+    let rig = &mut running(|it| it);
+    let mut ann = <Program>::new(rig);
+    let before = rig.figure(1, 1, "epochs_opened");
+    (0..5).for_each(|_| ann.ask(rig, increment(), WITHIN));
+    assert_eq!(ann.client.deadline(), Some(rig.world.now().mono));
+    ann.wires.pump(&mut rig.world, &mut ann.client);
+    rig.world.pass(100);
+    assert_eq!(rig.figure(1, 1, "epochs_opened") - before, 1);
+    assert_eq!(ann.counts(rig, 5), counts(1..=5));
+    assert_eq!(rig.figure(1, 1, "epochs_opened") - before, 1);
 }
 
 #[test]
