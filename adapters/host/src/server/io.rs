@@ -75,8 +75,10 @@ pub(crate) enum Happened {
     Written(Written),
     /// A report of a disk whose writer is back already.
     Durable(Durable),
-    /// The result of a job that checks or makes signatures.
+    /// The result of a job that checks signatures.
     Verified(Box<dyn Any + Send>),
+    /// That of a job that makes some.
+    Signed(Box<dyn Any + Send>),
     /// The next run of a node that goes on by itself.
     Recovered(Box<Result<super::Server, StartError>>),
     /// A job has panicked. `was_awaited` if it was one for which a node that ends would wait.
@@ -113,6 +115,7 @@ impl fmt::Debug for Input {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
             Happened::Stream(id, report) => write!(f, "Input({id:?}, {report:?})"),
+            Happened::Signed(_) => f.write_str("Input(Signed)"),
             _ => f.write_str("Input"),
         }
     }

@@ -288,7 +288,7 @@ impl Server {
             Happened::Resolved(id, found) => return self.io.resolved(&mut *self.node, id, found),
             Happened::NotAccepted(error) => return self.io.not_accepted(&error),
             Happened::Durable(durable) => Some(Event::Durable(durable)),
-            Happened::Verified(batch) => Some(Event::Verified(batch)),
+            Happened::Verified(batch) | Happened::Signed(batch) => Some(Event::Verified(batch)),
             Happened::Status(take) => Some(Event::Status(take)),
             Happened::Stop => Some(Event::Stop),
         };

@@ -119,6 +119,59 @@ fn certificates_with_shared_signatures_serve_view_changes_restarts_and_moves() {
     load.count_to(9);
 }
 
+/// Something happens while node 1 waits for a job that has signed its drafts. Each command must take effect once.
+fn with_a_late_job(meanwhile: fn(&mut Rig)) {
+    let mut load = Load::new(4, 16, None);
+    load.count_to(1);
+    load.rig.world.pass(3_000);
+    load.count_with(3, |Load { rig, client, wires, .. }| {
+        wires.pump(&mut rig.world, client);
+        rig.world[1].holds = str::is_empty;
+        let is_signing = (0..50).any(|_| {
+            rig.world.pass(1);
+            wires.pump(&mut rig.world, client);
+            let node = &mut rig.world[1];
+            let others = node.held.extract_if(.., |it| format!("{it:?}") != "Input(Signed)");
+            node.event_loop.inputs.extend(others);
+            !node.held.is_empty()
+        });
+        assert!(is_signing, "no job signs");
+        rig.world[1].holds = |_| false;
+        meanwhile(rig);
+    });
+    (1..=3).for_each(|id| assert_eq!(load.rig.figure(id, 0, "nodes_accused"), 0));
+}
+
+#[test]
+fn a_node_whose_signing_job_returns_late_completes_a_quorum() {
+    with_a_late_job(|rig| {
+        rig.world.crash(4);
+        rig.world.pass(3_000);
+        rig.world[1].release();
+    });
+}
+
+#[test]
+fn a_node_stops_once_its_signing_job_has_returned() {
+    with_a_late_job(|rig| {
+        rig.world.stop(1);
+        rig.world.pass(1_000);
+        assert_eq!(rig.world[1].stopped, None);
+        rig.world[1].release();
+        rig.world.pass(20);
+        assert_eq!(rig.world[1].stopped, Some(Ok(())));
+        rig.restart(1);
+    });
+}
+
+#[test]
+fn a_signing_job_may_outlast_a_move() {
+    with_a_late_job(|rig| {
+        assert!(rig.add(5).unwrap() > 0);
+        rig.world[1].release();
+    });
+}
+
 #[test]
 fn a_node_with_wrong_paths_stops_no_group() {
     let forged = Arc::new(AtomicU64::new(0));

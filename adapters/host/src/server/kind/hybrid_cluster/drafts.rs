@@ -44,7 +44,7 @@ impl HybridClusterNode {
         self.is_signing = true;
         io.run(move || {
             Draft::sign_all(&mut all, &keys, &roots);
-            Happened::Verified(Box::new(SignedDrafts(all)))
+            Happened::Signed(Box::new(SignedDrafts(all)))
         });
     }
 
