@@ -232,6 +232,7 @@ impl<S: Mergeable> Machine for Degraded<S> {
             }
             Happened::Stored(number) => self.stored = self.stored.max(number),
         }
+        self.sweep(now.mono, &present, out);
         self.settle(now.mono, &present, out);
         Ok(())
     }
@@ -404,13 +405,13 @@ impl<S: Mergeable> Degraded<S> {
     }
 
     /// Brings the copy up to date, and outputs what follows from that.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn settle<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(
         &mut self,
         now: Instant,
         present: &Present<'_, S>,
         out: &mut X,
     ) {
-        self.sweep(now, present, out);
         let log = present.state.document();
         if let Some(copy) = &mut self.copy {
             copy.follow(log, out);

@@ -451,6 +451,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         Ok(())
     }
 
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn receive_state<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,

@@ -60,6 +60,7 @@ pub(super) fn recover<S: State>(
     snapshot: Option<Stored<'_>>,
     records: Records<'_>,
 ) -> Result<(), Malformed> {
+    replica.first_state().inner.set_rules_number(super::config::RULES);
     if let Some((snapshot, bytes)) = snapshot {
         replica.resume(snapshot, bytes).map_err(|_| Malformed)?;
     }

@@ -2,7 +2,7 @@
 
 use super::config::require;
 use super::encoded::{Command, Encoded, LongBytes};
-use super::frames::{Encoding, Fragment, bytes_of};
+use super::frames::{Encoding, Fragment};
 use super::journal::Written;
 use super::mode::{Context, Drive, ForMerging, MERGES, Own, Run, capacities};
 use super::records::{Kind, Records};
@@ -69,7 +69,10 @@ struct Kept {
 impl Kept {
     #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn orphan(&mut self, values: usize, document: &impl Codec, cx: &mut Context<'_>) {
-        self.orphans = bytes_of(usize::MAX, &|sink| document.encode(sink)).unwrap_or_default();
+        self.orphans.clear();
+        if document.encode(&mut self.orphans).is_err() {
+            self.orphans.clear();
+        }
         cx.record(Kind::Orphans, encoding!(self.orphans));
         cx.output(Output::Orphaned(values));
     }

@@ -110,7 +110,7 @@ pub use raft::Raft;
 #[cfg(doc)]
 use crate::Machine;
 use crate::id::NodeId;
-use crate::state_machine::{Position, StateMachine};
+use crate::state_machine::Position;
 use crate::time::{Instant, Now};
 use core::mem::MaybeUninit;
 use journal::Journal;
@@ -142,10 +142,11 @@ impl<M: Mode> Member<M> {
     /// [`RecoverError`]. The files are unchanged.
     pub fn recover(
         now: Now,
-        mut start: Start<M::State, M::Keys>,
+        start: Start<M::State, M::Keys>,
         files: [&[u8]; 2],
     ) -> Result<Self, RecoverError> {
-        let (own, found, seed) = Self::prepare(now, &mut start, files)?;
+        let (own, found, seed) =
+            Self::prepare(now, (start.config, start.node, start.random, start.keys), files)?;
         let mut member = Self::assemble(now, (own, &found), seed, start.state);
         member.mode.recover(now, &member.own, found.records)?;
         Ok(member)
@@ -156,51 +157,43 @@ impl<M: Mode> Member<M> {
     ///
     /// # Errors
     /// As [`recover`](Self::recover).
+    #[inline(always)]
     pub fn recover_in<'a>(
         place: &'a mut MaybeUninit<Self>,
         now: Now,
         start: Start<M::State, M::Keys>,
         files: [&[u8]; 2],
     ) -> Result<&'a mut Self, RecoverError> {
-        let (member, records) = Self::new_in(place, now, start, files)?;
+        let prepared =
+            Self::prepare(now, (start.config, start.node, start.random, start.keys), files);
+        let (member, records) = Self::put(place, now, prepared, start.state)?;
         crate::bounded::apart(|| member.mode.recover(now, &member.own, records))?;
         Ok(member)
     }
 
+    /// Takes the error too: a caller that might drop the state would keep another copy of it on the stack.
     #[inline(never)]
-    fn new_in<'a, 'b>(
+    fn put<'a, 'b>(
         place: &'a mut MaybeUninit<Self>,
         now: Now,
-        mut start: Start<M::State, M::Keys>,
-        files: [&'b [u8]; 2],
+        prepared: Result<(Own, Found<'b>, M::Seed), RecoverError>,
+        state: M::State,
     ) -> Result<(&'a mut Self, Records<'b>), RecoverError> {
-        let (own, found, seed) = Self::prepare(now, &mut start, files)?;
-        Ok((Self::put(place, now, (own, &found), seed, start), found.records))
+        let (own, found, seed) = prepared?;
+        Ok((place.write(Self::assemble(now, (own, &found), seed, state)), found.records))
     }
 
     #[inline(never)]
-    fn put<'a>(
-        place: &'a mut MaybeUninit<Self>,
+    fn prepare(
         now: Now,
-        own: (Own, &Found<'_>),
-        seed: M::Seed,
-        start: Start<M::State, M::Keys>,
-    ) -> &'a mut Self {
-        place.write(Self::assemble(now, own, seed, start.state))
-    }
-
-    #[inline(never)]
-    fn prepare<'a>(
-        now: Now,
-        start: &mut Start<M::State, M::Keys>,
-        files: [&'a [u8]; 2],
-    ) -> Result<(Own, Found<'a>, M::Seed), RecoverError> {
+        (config, node, random, keys): (Config, NodeId, u64, Option<M::Keys>),
+        files: [&[u8]; 2],
+    ) -> Result<(Own, Found<'_>, M::Seed), RecoverError> {
         config::check_backend::<M>();
-        start.config.check()?;
-        start.state.set_rules_number(config::RULES);
-        let (found, me) = (records::read(files)?, (start.node, M::NUMBER, M::CAPACITIES));
-        let own = Own::new(start.config.clone(), me, start.random, found.records)?;
-        let seed = M::prepare(now, &own, start.keys.take(), found.records)?;
+        config.check()?;
+        let found = records::read(files)?;
+        let own = Own::new(config, (node, M::NUMBER, M::CAPACITIES), random, found.records)?;
+        let seed = M::prepare(now, &own, keys, found.records)?;
         Ok((own, found, seed))
     }
 

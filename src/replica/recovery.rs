@@ -114,6 +114,11 @@ impl<S: StateMachine> Replica<S> {
         self.raft.certify(entry);
     }
 
+    /// The state of a replica that has neither resumed nor taken a step.
+    pub(crate) const fn first_state(&mut self) -> &mut S {
+        &mut self.state
+    }
+
     /// Gives another slot to a replica that has no log and has taken no step.
     pub(crate) fn reseat(&mut self, raft: raft::Raft) {
         self.raft = raft;

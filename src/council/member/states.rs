@@ -13,7 +13,7 @@ use super::{CouncilMember, Host, Packet, Served, SignedRequest, StateBytes};
 use crate::bounded::List;
 use crate::council::Input;
 use crate::id::{Digest, Index, Members, Slot};
-use crate::limits::COUNCIL_STATE;
+use crate::limits::{COUNCIL_STATE, IS_INLINE, by_backend};
 use crate::pbft::Checkpoint;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now};
@@ -60,7 +60,8 @@ pub(super) struct Fetch {
     from: Slot,
     since: Instant,
     parts: u64,
-    bytes: StateBytes,
+    /// Without an allocator every state fits into one packet.
+    bytes: List<u8, { by_backend(COUNCIL_STATE, 0) }>,
 }
 
 impl Fetch {
@@ -103,6 +104,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// Whether a part is the next one that this member needs.
     pub(super) fn wants_part(&self, from: Slot, part: Part) -> bool {
         match &self.fetch {
+            _ if IS_INLINE => false,
             Some(fetch) => fetch.from == from && fetch.next() == part,
             None => part.nth == 0 && self.council.fetching().any(|it| Part::new(&it, 0) == part),
         }
@@ -158,6 +160,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             return;
         }
         self.slow = Members::NONE;
+        #[cfg(feature = "alloc")]
         self.restore(now, checkpoint, bytes, host);
     }
 

@@ -10,10 +10,10 @@ use crate::pbft::Checkpoint;
 use crate::state_machine::StateMachine;
 use crate::time::Now;
 
-/// The outputs of a step. Without an allocator there is room for the most of one step of the protocol, for a second pass over the window, and
+/// The outputs of a step. Without an allocator there is room for the most of one step of the protocol, and
 /// for the answers. [`Machine::max_outputs`] would take three times as much stack.
 pub(super) type Outputs =
-    List<Output, { inline(12 * super::SHORT_WINDOW as usize + REQUESTS + MOST.batch + 28) }>;
+    List<Output, { inline(7 * super::SHORT_WINDOW as usize + REQUESTS + MOST.batch + 28) }>;
 
 impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// Steps the machine, then does what has become possible. Returns whether the machine accepted the input.

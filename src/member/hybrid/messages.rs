@@ -3,7 +3,7 @@
 use super::constitution::Constitution;
 use super::council::Subject;
 use super::{Hybrid, Phase};
-use crate::bounded::List;
+use crate::bounded::{List, apart};
 use crate::codec::{Codec, Malformed};
 use crate::event::{Event, Ignored};
 use crate::group::wiring::{Next, Place};
@@ -94,37 +94,39 @@ pub(super) fn step_group<S: State, K: Keys>(
     input: Input<'_, Command, HashOf<K>>,
     cx: &mut Context<'_>,
 ) -> Result<(), Refused> {
-    // Room for the most outputs of two steps of the replica, and for the group's own. `max_outputs` would take four times as much stack.
-    let mut outputs = List::<_, { inline(11 * MOST.members + 47) }>::new();
+    // Room for the most outputs of one step of the replica, and for the group's own. `max_outputs` would take six times as much stack.
+    let mut outputs = List::<_, { inline(6 * MOST.members + 28) }>::new();
     let result = group.step(cx.now, input, &mut Collect(&mut outputs, |it| cx.event(it)));
     cx.has_halted |= outputs.is_full();
-    for &output in outputs.iter() {
-        match output {
-            Output::Replica(replica::Output::Send { to, header }) => nodes.send(
-                to,
-                Topic::Log(header),
-                &|sink| log::encode_body(group.replica(), &header, sink),
-                cx,
-            ),
-            Output::Replica(other) => log::perform(group.replica(), other, cx),
-            Output::Decree { sequence } => {
-                errands.decree =
-                    bytes_of(DECREE, encoding!(group.decree(sequence))).map(|it| (sequence, it));
+    apart(|| {
+        for &output in outputs.iter() {
+            match output {
+                Output::Replica(replica::Output::Send { to, header }) => nodes.send(
+                    to,
+                    Topic::Log(header),
+                    &|sink| log::encode_body(group.replica(), &header, sink),
+                    cx,
+                ),
+                Output::Replica(other) => log::perform(group.replica(), other, cx),
+                Output::Decree { sequence } => {
+                    errands.decree = bytes_of(DECREE, encoding!(group.decree(sequence)))
+                        .map(|it| (sequence, it));
+                }
+                Output::EndTurn => errands.ends_turn = true,
+                Output::Fetch { to, request } => {
+                    nodes.tell(Members::only(to), Topic::Fetch(request), cx);
+                }
+                Output::Segment { to, segment } => nodes.send(
+                    Members::only(to),
+                    Topic::Segment(segment),
+                    &|sink| group.entries_of(&segment).try_for_each(|it| it.encode(sink)),
+                    cx,
+                ),
+                Output::HeldBack { to, word } => nodes.tell(to, Topic::HeldBack(word), cx),
+                Output::State(checkpoint) => errands.state = Some(checkpoint),
             }
-            Output::EndTurn => errands.ends_turn = true,
-            Output::Fetch { to, request } => {
-                nodes.tell(Members::only(to), Topic::Fetch(request), cx);
-            }
-            Output::Segment { to, segment } => nodes.send(
-                Members::only(to),
-                Topic::Segment(segment),
-                &|sink| group.entries_of(&segment).try_for_each(|it| it.encode(sink)),
-                cx,
-            ),
-            Output::HeldBack { to, word } => nodes.tell(to, Topic::HeldBack(word), cx),
-            Output::State(checkpoint) => errands.state = Some(checkpoint),
         }
-    }
+    });
     result
 }
 
@@ -212,19 +214,19 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 }
             }
             Topic::NeedChunk(place) => self.serve_chunk(from, place, cx),
-            Topic::Chunk(place, length) => {
+            Topic::Chunk(place, length) => apart(|| {
                 match self.wiring.copies.take(from, place, length as usize, bytes) {
                     Some(Next::Ask(next)) => {
                         self.constitution().tell(Members::only(from), Topic::NeedChunk(next), cx);
                     }
-                    Some(Next::Whole(state)) => {
-                        let _ = self.step(Input::State(&state), cx);
+                    Some(Next::Whole(ref state)) => {
+                        let _ = self.step(Input::State(state), cx);
                         // The group may be unable to take it yet, and then asks again.
                         self.wiring.copies.forget(from);
                     }
                     None => {}
                 }
-            }
+            }),
             // Of the council, from a member that is not in it or to one that has left.
             _ => {}
         }

@@ -30,7 +30,7 @@ use crate::time::{Instant, Now, Span};
 
 /// A part of a state takes a round trip. A longer one would overflow the receive buffer of a socket.
 pub(super) fn sizes(config: &Config) -> Sizes {
-    let part = config.frame.saturating_mul(64).min(by_backend(2 * PAYLOAD, MESSAGE / 2));
+    let part = by_backend(config.frame.saturating_mul(64).min(2 * PAYLOAD), MESSAGE / 2);
     Sizes { payload: DECREE.saturating_add(config.frame).min(PAYLOAD), part, whole: part }
 }
 
