@@ -7,13 +7,18 @@ use quorate::limits::{BOARD, Limits};
 use quorate::member::client::{self, Outcome, Request};
 use quorate::member::{Client, Config, Hybrid, Input, Keys, Member, Merging, Node, Output, Start};
 use quorate::time::{Instant, Now, Wall};
-use quorate::{Machine, Outbox, codec::digest, rules::RulesNumber};
+use quorate::{Machine, Outbox, codec::digest, group::OPERATOR, rules::RulesNumber};
 
-/// Anybody can forge these proofs.
-struct Toy(u8);
+/// Anybody can forge these proofs. They have `MORE` bytes more than those of Ed25519.
+struct Forgeable<const MORE: usize>(u8);
+type Toy = Forgeable<0>;
 
-impl Keys for Toy {
-    type Proof = [[u8; 32]; 2];
+const fn toy(id: u8) -> Toy {
+    Forgeable(id)
+}
+
+impl<const MORE: usize> Keys for Forgeable<MORE> {
+    type Proof = ([[u8; 32]; 2], [u8; MORE]);
     type Hasher = Vec<u8>;
 
     fn update(hasher: &mut Vec<u8>, bytes: &[u8]) {
@@ -26,10 +31,10 @@ impl Keys for Toy {
         [self.0; 32]
     }
     fn sign(&self, hash: &[u8; 32]) -> Self::Proof {
-        [self.public(), *hash]
+        ([self.public(), *hash], [0; MORE])
     }
     fn verify(&self, key: &[u8; 32], hash: &[u8; 32], proof: &Self::Proof) -> bool {
-        *proof == [*key, *hash]
+        proof.0 == [*key, *hash]
     }
 }
 
@@ -52,7 +57,7 @@ impl<O, F: FnMut(O)> Outbox<O> for Each<F> {
 struct Group {
     config: Config,
     members: Vec<Member<Merging<Hybrid<Data, Toy>>>>,
-    files: [[Vec<u8>; 2]; 4],
+    files: Vec<[Vec<u8>; 2]>,
     outputs: Vec<(usize, Output)>,
     client: Client<Data, Toy>,
     /// So many of the first members reach no other.
@@ -73,7 +78,7 @@ impl Group {
                 Data::with_rules(RulesNumber::NEWEST),
                 self.micros + u64::from(id),
             );
-            Member::recover(self.now(), start.with_keys(Toy(id)), [first, second]).unwrap()
+            Member::recover(self.now(), start.with_keys(toy(id)), [first, second]).unwrap()
         };
         (self.members, self.outputs) = ((0..).zip(&self.files).map(start).collect(), Vec::new());
     }
@@ -100,7 +105,7 @@ impl Group {
 
     fn pass_5_ms(&mut self) -> Option<Outcome<Response>> {
         self.micros += 5_000;
-        (0..4).for_each(|at| self.step(at, Input::Tick));
+        (0..self.members.len()).for_each(|at| self.step(at, Input::Tick));
         let mut outcome = self.step_client(client::Input::Tick);
         for (at, output) in std::mem::take(&mut self.outputs) {
             let from = NodeId::new(at as u64);
@@ -121,26 +126,34 @@ impl Group {
     }
 
     fn add(&mut self, class: fn(Command) -> Request<Command>) -> Outcome<Response> {
-        self.step_client(client::Input::Ask(&class(Command::Add {
-            name: Name::new("n").unwrap(),
-            amount: 1,
-        })));
+        self.ask(&class(Command::Add { name: Name::new("n").unwrap(), amount: 1 }))
+    }
+
+    fn ask(&mut self, request: &Request<Command>) -> Outcome<Response> {
+        self.step_client(client::Input::Ask(request));
         (0..3_000).find_map(|_| self.pass_5_ms()).expect("a request ends within 10 s")
     }
 }
 
-fn run() {
+fn founded(nodes: usize) -> Group {
     let (id, founders) = (
         ClientId::new(1),
-        (0..4).map(|id| Node::new(NodeId::new(id.into())).with_key(Toy(id).public())),
+        (0..4).map(|id| Node::new(NodeId::new(id.into())).with_key(toy(id).public())),
     );
     let config = Config::new(GroupId::new(1), founders)
         .with_limits(Limits { members: 5, ..BOARD })
-        .with_client(id, Toy(9).public());
-    let client = Client::new(&config, 1).unwrap().with_keys(id, Toy(9)).unwrap();
-    let (members, files, outputs, cut_off, micros) = Default::default();
+        .with_operator(toy(8).public())
+        .with_client(id, toy(9).public());
+    let client = Client::new(&config, 1).unwrap().with_keys(id, toy(9)).unwrap();
+    let files = vec![Default::default(); nodes];
+    let (members, outputs, cut_off, micros) = Default::default();
     let mut group = Group { config, members, files, outputs, client, cut_off, micros };
     group.start();
+    group
+}
+
+fn run() {
+    let mut group = founded(4);
     for nth in 1..=60 {
         // The first primary misses a view change, and more entries than a log has.
         group.cut_off = (5..50).contains(&nth).into();
@@ -164,8 +177,65 @@ fn run() {
     assert!(group.members.iter().all(|it| it.state() == group.members[0].state()));
 }
 
+/// Without the optimiser, each move of a member takes its size of the stack.
+fn on_a_large_stack(test: fn()) {
+    std::thread::Builder::new().stack_size(64 << 20).spawn(test).unwrap().join().unwrap();
+}
+
 #[test]
 fn a_group_orders_restarts_and_merges_within_the_limits_of_a_board() {
-    // Without the optimiser, each move of a member takes its size of the stack.
-    std::thread::Builder::new().stack_size(64 << 20).spawn(run).unwrap().join().unwrap();
+    on_a_large_stack(run);
+}
+
+#[test]
+fn an_idle_group_writes_nothing() {
+    on_a_large_stack(|| {
+        let mut group = founded(4);
+        assert_eq!(
+            [Request::Normal, Request::Critical].map(|it| group.add(it)),
+            [1, 2].map(|it| Outcome::Done(Response::Count(it)))
+        );
+        // The turn of the primary ends a minute after its first command.
+        (0..13_000).for_each(|_| _ = group.pass_5_ms());
+        let files = group.files.clone();
+        // Longer than two turns of a primary.
+        (0..26_000).for_each(|_| _ = group.pass_5_ms());
+        assert!(files == group.files);
+    });
+}
+
+#[test]
+fn a_node_joins_and_restarts() {
+    on_a_large_stack(|| {
+        let mut group = founded(5);
+        group.add(Request::Critical);
+        let operator = Client::new(&group.config, 2).unwrap().with_keys(OPERATOR, toy(8)).unwrap();
+        let client = std::mem::replace(&mut group.client, operator);
+        assert_eq!(group.ask(&Request::Add(NodeId::new(4), toy(4).public())), Outcome::Changed);
+        group.client = client;
+        for count in [2, 3] {
+            (0..400).for_each(|_| _ = group.pass_5_ms());
+            group.cut_off = 1; // So each quorum needs the new member.
+            assert_eq!(group.add(Request::Critical), Outcome::Done(Response::Count(count)));
+            group.start();
+        }
+    });
+}
+
+#[test]
+#[cfg(not(feature = "alloc"))]
+fn a_proof_or_a_client_beyond_the_capacities_is_refused() {
+    fn refusal<const MORE: usize>(client: u64) -> Option<String> {
+        let group = founded(0);
+        let config = group.config.clone().with_client(ClientId::new(client), toy(7).public());
+        let start =
+            Start::new(&config, NodeId::new(0), Data::default(), 1).with_keys(Forgeable::<MORE>(0));
+        let place = &mut std::mem::MaybeUninit::<Member<Merging<Hybrid<_, _>>>>::uninit();
+        Member::recover_in(place, group.now(), start, [&[], &[]]).err().map(|it| it.to_string())
+    }
+    on_a_large_stack(|| {
+        assert_eq!(refusal::<0>(2), None);
+        assert!(refusal::<0>(3).unwrap().starts_with("give each client an id"));
+        assert_eq!(refusal::<1>(2).unwrap(), "build the program with QUORATE_PROOF=65 or more");
+    });
 }

@@ -3,18 +3,18 @@
 
 use quorate::Machine as _;
 use quorate::id::{ClientId, Members, Slot};
+use quorate::member::{self, Hybrid, Keys, Member, Merging, Raft};
 use quorate::membership::{self, gossip};
 use quorate::replica::{Input, Output, Replica, Request};
 use quorate::time::{Instant, Now, Span, Wall};
 use quorate::{bounded, client, council, hlc, lease, limits, node, pbft, raft, replica};
+use quorate::{data::Data, group, reconcile, replica::detached};
 
 /// The limits were changed when this was built, with `QUORATE_ENTRIES=16` for example.
-const ARE_CHOSEN: bool = option_env!("QUORATE_MEMBERS").is_some()
-    || option_env!("QUORATE_ENTRIES").is_some()
-    || option_env!("QUORATE_SESSIONS").is_some()
-    || option_env!("QUORATE_LEASES").is_some()
-    || option_env!("QUORATE_SNAPSHOT").is_some()
-    || option_env!("QUORATE_NAME").is_some();
+fn are_chosen() -> bool {
+    let source = include_str!("../src/limits.rs");
+    std::env::vars_os().any(|it| source.contains(&format!("option_env!({:?})", it.0)))
+}
 
 /// The size of a type on this backend according to `docs/performance.md`, in bytes.
 fn documented(name: &str) -> usize {
@@ -27,10 +27,31 @@ fn documented(name: &str) -> usize {
         .unwrap_or_else(|| panic!("docs/performance.md says nothing of {name}"))
 }
 
+/// Keys with the proofs of Ed25519.
+struct Unused;
+
+impl Keys for Unused {
+    type Proof = [u8; 64];
+    type Hasher = ();
+    fn update((): &mut (), _: &[u8]) {}
+    fn finish((): ()) -> [u8; 32] {
+        [0; 32]
+    }
+    fn public(&self) -> [u8; 32] {
+        [0; 32]
+    }
+    fn sign(&self, _: &[u8; 32]) -> [u8; 64] {
+        [0; 64]
+    }
+    fn verify(&self, _: &[u8; 32], _: &[u8; 32], _: &[u8; 64]) -> bool {
+        false
+    }
+}
+
 fn row<T>(name: &str) {
     let size = size_of::<T>();
     println!("{:<10} {name:<32} {size:>7} bytes", bounded::BACKEND);
-    if ARE_CHOSEN {
+    if are_chosen() {
         return; // The page has the sizes with the usual limits.
     }
     let documented = documented(name);
@@ -63,6 +84,16 @@ fn the_sizes_of_the_machines_are_documented() {
     row::<node::Node<lease::Table>>("node::Node<lease::Table>");
     row::<node::Turns>("node::Turns");
     row::<hlc::Clock>("hlc::Clock");
+    row::<replica::Witness>("replica::Witness");
+    row::<detached::Detached<detached::Commands<u64>>>("replica::detached::Detached");
+    row::<client::broadcast::Client<lease::Command, lease::Response>>("client::broadcast::Client");
+    row::<group::Group<lease::Table, Unused>>("group::Group<lease::Table>");
+    row::<group::Degraded<Data>>("group::Degraded<Data>");
+    row::<reconcile::Reconciler<u8, u64>>("reconcile::Reconciler<u8, u64>");
+    row::<Member<Raft<lease::Table>>>("Member<Raft<lease::Table>>");
+    row::<Member<Hybrid<lease::Table, Unused>>>("Member<Hybrid<lease::Table>>");
+    row::<Member<Merging<Hybrid<Data, Unused>>>>("Member<Merging<Hybrid<Data>>>");
+    row::<member::Client<Data, Unused>>("member::Client<Data>");
 }
 
 /// The largest snapshot of a board whose table and sessions are full, with the longest names.

@@ -9,16 +9,24 @@ use core::hint::black_box;
 use core::panic::PanicInfo;
 use embedded_storage::nor_flash::{ErrorType, NorFlash, NorFlashErrorKind, ReadNorFlash};
 use quorate::bounded::List;
-use quorate::client::{self, Client};
-use quorate::codec::{Codec, Sink};
-use quorate::id::{ClientId, Members, Slot};
+use quorate::client::{self, broadcast};
+use quorate::codec::{Codec, Malformed, NoRoom, Sink};
+use quorate::council::Council;
+use quorate::crdt::{Delta, Document};
+use quorate::data::{Data, Place, Text};
+use quorate::group::{Degraded, Group, HashFunction, Mergeable};
+use quorate::id::{Digest, Members, Slot};
 use quorate::lease::{self, Command, Holder, Response, Table};
 use quorate::limits::BOARD;
-use quorate::pbft::{self, Pbft};
-use quorate::raft::{self, Snapshot, Write};
-use quorate::replica::{Config, Entry, Header, Input, Output, Replica};
-use quorate::time::{Now, Span};
-use quorate::{Machine, hlc};
+use quorate::member::{self, Hybrid, Keys, Member, Merging, Mode};
+use quorate::membership::{Detector, gossip::Gossip};
+use quorate::raft::{self, Raft, Snapshot, Write};
+use quorate::replica::detached::{Commands, Detached};
+use quorate::replica::{Config, Entry, Header, Input, Output, Replica, Witness};
+use quorate::{
+    Event, Machine, Outbox, Position, StateMachine, hlc, node::Node, pbft::Pbft,
+    reconcile::Reconciler, time::Now,
+};
 use quorate_flash::Flash;
 
 #[panic_handler]
@@ -29,6 +37,9 @@ fn panic(_: &PanicInfo<'_>) -> ! {
     // SAFETY: no program is linked that contains this call.
     unsafe { a_panic_is_reachable() }
 }
+
+// All machines together need more flash than the board has. See `memory.x`.
+core::arch::global_asm!(".global _is_never_run", ".set _is_never_run, 1");
 
 type Bytes = List<u8, 2_048>;
 
@@ -124,36 +135,144 @@ fn encode(member: &Replica<Table>, output: &Output, bytes: &mut Bytes) {
     }
 }
 
-fn pbft(place: &mut Option<Pbft>, out: &mut List<pbft::Output, 128>) {
-    let config = black_box(pbft::Config::lan(Slot::new(0), Members::first(4), 1));
-    let Ok(member) = Pbft::new(config) else { return };
-    let member = place.insert(member);
-    while member.deadline().is_some() {
-        black_box(member.step(now(), black_box(pbft::Input::Tick), out).is_ok());
-        black_box(&*out);
+/// A value of which nothing is known.
+fn any<T>() -> T {
+    loop {
+        if let Some(it) = black_box(None) {
+            return it;
+        }
     }
 }
 
-/// A client, and the holder of a lease.
-fn client(
-    out: &mut List<client::Output<Response>, 16>,
-    lease: &mut List<lease::holder::Output, 16>,
-) {
-    let config = client::Config {
-        client: ClientId::new(1),
-        nodes: 3,
-        seed: 1,
-        attempt: Span::secs(1),
-        give_up: Span::secs(9),
-        backoff: Span::millis(10),
-    };
-    let Ok(mut client) = Client::<Command, Response>::new(black_box(config)) else { return };
-    let mut holder = Holder::new(black_box(lease::holder::Config::default()));
-    while client.deadline().is_some() || holder.deadline().is_some() {
-        black_box(client.step(now(), black_box(client::Input::Tick), out).is_ok());
-        black_box(holder.step(now(), black_box(lease::holder::Input::Tick), lease).is_ok());
-        black_box((&*out, &*lease));
+/// A state, an outbox, keys and a hash function of which nothing is known.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+struct Any;
+
+impl<O> Outbox<O> for Any {
+    fn is_empty(&self) -> bool {
+        any()
     }
+    fn room(&self) -> usize {
+        any()
+    }
+    fn push(&mut self, output: O) {
+        black_box(output);
+    }
+    fn event(&mut self, event: Event) {
+        black_box(event);
+    }
+}
+
+impl StateMachine for Any {
+    type Command = u8;
+    type Response = u8;
+    const MEASURES_TIME: bool = true;
+    fn apply(&mut self, at: Position, command: &u8) -> u8 {
+        black_box((at, command));
+        any()
+    }
+    fn due(&self) -> Option<(hlc::Stamp, u8)> {
+        any()
+    }
+    fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        sink.put(any())
+    }
+    fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+        black_box(bytes);
+        any()
+    }
+}
+
+impl Mergeable for Any {
+    type Place = Place;
+    type Data = Text;
+    fn document(&self) -> &Document<Place, Text> {
+        any()
+    }
+    fn document_mut(&mut self) -> &mut Document<Place, Text> {
+        any()
+    }
+    fn may_diverge(_: &u8) -> bool {
+        any()
+    }
+    fn merge(part: Delta<Place, Text>) -> u8 {
+        black_box(part);
+        any()
+    }
+}
+
+impl Keys for Any {
+    type Proof = [u8; 64];
+    type Hasher = ();
+    fn update((): &mut (), bytes: &[u8]) {
+        black_box(bytes);
+    }
+    fn finish((): ()) -> [u8; 32] {
+        any()
+    }
+    fn public(&self) -> [u8; 32] {
+        any()
+    }
+    fn sign(&self, hash: &[u8; 32]) -> [u8; 64] {
+        black_box(hash);
+        any()
+    }
+    fn verify(&self, key: &[u8; 32], hash: &[u8; 32], proof: &[u8; 64]) -> bool {
+        black_box((key, hash, proof));
+        any()
+    }
+}
+
+impl Sink for Any {
+    fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
+        black_box(bytes);
+        any()
+    }
+}
+
+impl HashFunction for Any {
+    type Hasher = Self;
+    fn finish(_: Self) -> Digest {
+        any()
+    }
+}
+
+/// Gives a machine in any state any input.
+fn step<M: Machine>(made: Option<M>) {
+    black_box(made);
+    let it: &mut M = any();
+    black_box((it.step(now(), any(), &mut Any).is_ok(), it.deadline(), it.max_outputs()));
+}
+
+/// A member also starts from any files.
+fn member<M: Mode>() {
+    black_box(Member::<M>::recover_in(any(), now(), any(), any()).is_ok());
+    step::<Member<M>>(None);
+}
+
+/// Every other type that implements [`Machine`]. `.ci/steps` counts them in the source.
+fn machines() {
+    step::<Raft>(Raft::new(any()).ok());
+    step::<Witness>(Witness::new(any()).ok());
+    step::<Detached<Commands<u8>>>(Detached::new(any(), any()).ok());
+    step::<Node<Table>>(Node::new(any()).ok());
+    step::<Pbft>(Pbft::new(any()).ok());
+    step::<Council<Table>>(Council::new(any(), any()).ok());
+    step::<Group<Any, Any>>(Group::new(any()).ok());
+    step::<Degraded<Data>>(Some(Degraded::new(any(), any())));
+    step::<Reconciler<Place, Text>>(Some(Reconciler::new(any(), any(), any())));
+    step::<Detector>(Detector::new(any()).ok());
+    step::<Gossip>(Some(Gossip::new(any())));
+    step::<Holder>(Some(Holder::new(any())));
+    step::<client::Client<Command, Response>>(client::Client::new(any()).ok());
+    step::<broadcast::Client<Command, Response>>(Some(broadcast::Client::new(any())));
+    step::<member::Client<Data, Any>>(
+        member::Client::new(any(), any()).and_then(|it| it.with_keys(any(), Any)).ok(),
+    );
+    black_box((Data::restore(any(), any()).is_ok(), Data::snapshot(any(), &mut Any).is_ok()));
+    // These contain the modes without merging, the gate, and a council with a charter.
+    member::<Merging<member::Raft<Any>>>();
+    member::<Merging<Hybrid<Any, Any>>>();
 }
 
 #[cortex_m_rt::entry]
@@ -163,8 +282,7 @@ fn main() -> ! {
     static mut OUTPUTS: List<Output, 128> = List::new();
     static mut BYTES: Bytes = List::new();
     replica(REPLICA, OUTPUTS, BYTES);
-    pbft(&mut None, &mut List::new()); // These would not fit beside the replica.
-    client(&mut List::new(), &mut List::new());
+    machines();
     loop {
         core::hint::spin_loop();
     }

@@ -366,3 +366,13 @@ fn crashes_and_a_bad_network_stop_no_member_and_lose_no_answered_command() {
         assert_reaches(group, 4, [sum, 0, 0]);
     }
 }
+
+#[test]
+fn an_idle_group_writes_nothing() {
+    let mut group = founded::<Plain>(3, 1);
+    let [before, after] = [10, 130].map(|seconds| {
+        group.run(Span::secs(seconds));
+        group.hosts.iter().map(|it| it.disk.durable.clone()).collect::<Vec<_>>()
+    });
+    assert!(before == after);
+}
