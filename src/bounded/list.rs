@@ -144,6 +144,7 @@ impl<T, const N: usize> List<T, N> {
     }
 
     /// Frees the room that no element takes.
+    #[cfg_attr(not(feature = "alloc"), expect(clippy::unused_self, reason = "inline room stays"))]
     pub(crate) fn shrink(&mut self) {
         #[cfg(feature = "alloc")]
         self.items.0.shrink_to_fit();
