@@ -87,7 +87,7 @@ fn all_other_members_can_send_the_longest_message_at_once() {
             let fragment = Head::decode(rest).unwrap().fragment.unwrap();
             let all = (1..MOST.members as u64)
                 .filter_map(|it| fragments.take(NodeId::new(it), fragment, rest));
-            whole += all.filter(|it| **it == *message).count();
+            whole = all.filter(|it| **it == *message).count().saturating_add(whole);
         })
     };
     assert_eq!([send(bytes.get(1..).unwrap()), send(&bytes)], [Some(()), None]);
