@@ -1,5 +1,6 @@
 //! The timer and the serial line of an LM3S6965, as QEMU emulates them. On a real one the pins and the baud rate must be set too.
 
+use crate::register::{read, write};
 use core::sync::atomic::{AtomicU8, AtomicU32, AtomicUsize, Ordering::Relaxed};
 use quorate::time::{Instant, Wall};
 
@@ -20,16 +21,6 @@ const MASK: usize = SERIAL + 0x38;
 /// Bits of the flags: nothing was received; there is no room to send.
 const IS_EMPTY: u32 = 1 << 4;
 const IS_FULL: u32 = 1 << 5;
-
-fn read(register: usize) -> u32 {
-    // SAFETY: a register of the chip.
-    unsafe { core::ptr::with_exposed_provenance::<u32>(register).read_volatile() }
-}
-
-fn write(register: usize, value: u32) {
-    // SAFETY: a register of the chip.
-    unsafe { core::ptr::with_exposed_provenance_mut::<u32>(register).write_volatile(value) }
-}
 
 /// The milliseconds since the start.
 static TICKS: AtomicU32 = AtomicU32::new(0);

@@ -72,8 +72,8 @@ pub fn exit(is_good: bool) -> ! {
 }
 
 /// The numbers in the command line of the emulator. They stand for what a real board reads from its jumpers.
-pub fn jumpers<const N: usize>() -> [u8; N] {
-    let (mut text, mut numbers) = ([0_u8; 64], [0; N]);
+pub fn jumpers<T: core::str::FromStr + Copy + Default, const N: usize>() -> [T; N] {
+    let (mut text, mut numbers) = ([0_u8; 64], [T::default(); N]);
     let pointer = text.as_mut_ptr().expose_provenance() as u32;
     if call_with(ARGUMENTS, [pointer, text.len() as u32]) != ERROR {
         let text = core::str::from_utf8(&text).unwrap_or("");

@@ -1,19 +1,24 @@
 //! The flash of a board, in a file beside the emulator, because QEMU forgets what a program writes to the flash of this chip. It
 //! is all that a board has after a reset.
 
-use crate::console::File;
+use crate::console::{self, File};
+use core::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use embedded_storage::nor_flash::{
     ErrorType, NorFlash, NorFlashErrorKind, ReadNorFlash, check_erase, check_read, check_write,
 };
 
 const NAME: &[u8] = b"flash\0";
-/// The flash that the program leaves free, and its pages.
-const SIZE: usize = 64 << 10;
-const PAGE: usize = 1 << 10;
 
-pub struct Flash(File);
+/// The bytes that were written since the start, and the pages that were erased.
+pub static WRITTEN: AtomicU32 = AtomicU32::new(0);
+pub static ERASED: AtomicU32 = AtomicU32::new(0);
+/// If this is not zero, the power fails when so many bytes are written, also within a word.
+pub static POWER_LASTS: AtomicU32 = AtomicU32::new(0);
 
-impl Flash {
+/// The flash that the program leaves free. The usual sizes are those of an LM3S6965.
+pub struct Flash<const SIZE: usize = { 64 << 10 }, const PAGE: usize = { 1 << 10 }>(File);
+
+impl<const SIZE: usize, const PAGE: usize> Flash<SIZE, PAGE> {
     /// Opens the flash. A new one is erased.
     pub fn open() -> Option<Self> {
         if let Some(file) = File::open(NAME, File::UPDATE) {
@@ -33,11 +38,11 @@ impl Flash {
     }
 }
 
-impl ErrorType for Flash {
+impl<const SIZE: usize, const PAGE: usize> ErrorType for Flash<SIZE, PAGE> {
     type Error = NorFlashErrorKind;
 }
 
-impl ReadNorFlash for Flash {
+impl<const SIZE: usize, const PAGE: usize> ReadNorFlash for Flash<SIZE, PAGE> {
     const READ_SIZE: usize = 1;
 
     fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), NorFlashErrorKind> {
@@ -51,12 +56,13 @@ impl ReadNorFlash for Flash {
     }
 }
 
-impl NorFlash for Flash {
+impl<const SIZE: usize, const PAGE: usize> NorFlash for Flash<SIZE, PAGE> {
     const WRITE_SIZE: usize = 4;
     const ERASE_SIZE: usize = PAGE;
 
     fn erase(&mut self, from: u32, to: u32) -> Result<(), NorFlashErrorKind> {
         check_erase(self, from, to)?;
+        ERASED.fetch_add((to - from) / PAGE as u32, Relaxed);
         (from..to).step_by(PAGE).try_for_each(|page| self.put(page, &[0xff; PAGE]))
     }
 
@@ -68,6 +74,12 @@ impl NorFlash for Flash {
             let Some(cleared) = cleared.get_mut(..word.len()) else { continue };
             self.read(at, cleared)?;
             cleared.iter_mut().zip(word).for_each(|(to, byte)| *to &= byte);
+            let before = WRITTEN.fetch_add(word.len() as u32, Relaxed);
+            let left = POWER_LASTS.load(Relaxed).saturating_sub(before);
+            if let Some(part @ [_, ..]) = cleared.get(..left as usize) {
+                self.put(at, part)?;
+                console::exit(true);
+            }
             self.put(at, cleared)?;
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! What the programs for the emulated board share.
+//! What the programs for emulated boards share: those in `member`, and these two.
 //!
 //! - `board`: one member of a group, with a serial line as its only connection, and a motor that it may run only while
 //!   it holds a lease. `relay` starts several of these.
@@ -9,6 +9,7 @@ pub mod chip;
 pub mod console;
 pub mod flash;
 pub mod line;
+mod register;
 pub mod stack;
 
 /// A replica with leases.

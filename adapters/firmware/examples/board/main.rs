@@ -87,7 +87,7 @@ impl Board {
     #[inline(never)]
     fn start(place: &'static mut Option<Member>, outputs: &'static mut Outputs) -> Self {
         let [me, members] = console::jumpers();
-        let device = Flash::open().expect("the flash can be opened");
+        let device: Flash = Flash::open().expect("the flash can be opened");
         let flash = quorate_flash::Flash::open(device, ..);
         let mut flash = flash.expect("the flash is whole");
         let config = config(Slot::new(me), usize::from(members), flash.boot());
