@@ -23,7 +23,7 @@ pub const LIMITS: Limits = Limits {
     entries: 48,
     batch: 3,
     sessions: 6,
-    snapshot: 2_560,
+    snapshot: 3_072,
     batch_bytes: 176,
     ..BOARD
 };
