@@ -6,6 +6,11 @@ use crate::machine::Outbox;
 use crate::time::{Now, Span};
 
 impl Raft {
+    /// Lets an expired timer count as just expired: the host has held the tick back, and was not suspended.
+    pub(crate) fn excuse_delay(&mut self, now: Now) {
+        self.election_timer = self.election_timer.map(|it| it.max(now.mono));
+    }
+
     /// Updates the time. If the timer is long overdue, this member was suspended, so it restarts the timer
     /// instead of suspecting the leader.
     pub(super) fn update_time<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {

@@ -312,6 +312,10 @@ impl<S: StateMachine> Replica<S> {
         self
     }
 
+    pub(crate) fn excuse_delay(&mut self, now: crate::time::Now) {
+        self.raft.excuse_delay(now);
+    }
+
     pub(crate) const fn defer_commits(&mut self, defers: bool) {
         self.raft.defer_commits(defers);
     }

@@ -151,3 +151,8 @@ impl Wiring {
         Some((from.minus(heard), word)).filter(|it| !it.0.is_empty())
     }
 }
+
+/// Call this before a tick that the host has held back. Raft would take the delay for a suspension, and only restart its election timer.
+pub fn excuse_delay<S: StateMachine, H>(group: &mut super::Group<S, H>, now: crate::time::Now) {
+    group.replica.excuse_delay(now);
+}

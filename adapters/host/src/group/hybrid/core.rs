@@ -146,6 +146,10 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
         self.effects.is_empty() && self.group.mode() == Mode::Open
     }
 
+    pub(crate) fn excuse_delay(&mut self, now: Now) {
+        quorate::__private::wiring::excuse_delay(&mut self.group, now);
+    }
+
     pub(crate) const fn defer_commits(&mut self, defers: bool) {
         self.group.defer_commits(defers);
     }

@@ -29,8 +29,9 @@
 //! - **Overload.** At most 48 idle groups of a node begin a critical command at a time, and the others wait in line. While more councils
 //!   have work, their timeouts grow in proportion. So overload causes few changes of view. The council of a group without a quorum rests.
 //!   Requests of one other node start work in at most 96 groups at a time. Below rules 7 these limits are 16 and 32.
-//! - **Normal requests** are under way in at most 64 groups of a node, or 400 with the timeout of a WAN. Those of other groups wait in line, and
-//!   are refused as busy once that takes 500 ms. Meanwhile a follower that has redirected a client may stay quiesced for up to 5 s.
+//! - **Normal requests** are under way in at most 64 groups of a node, or 384 with the timeout of a WAN. Those of other groups wait in line for
+//!   about a second at most, and are then refused as busy. Meanwhile a follower that has redirected a client may stay quiesced for up to 5 s.
+//! - **Elections** are held in at most 8 groups of a node at a time, or 48 with the timeout of a WAN.
 //! - **Shared signatures.** A node signs the votes, checkpoints, statuses, reports and answers of one turn together: one Merkle root for up
 //!   to 32 of them, over all groups but the directory. A client does so with its requests. Each statement carries its path of at most
 //!   194 bytes, so evidence and backups can be checked alone. A node remembers the last 512 roots of each signer.

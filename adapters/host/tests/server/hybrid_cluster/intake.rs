@@ -99,7 +99,8 @@ fn groups_that_get_no_answer_keep_their_places_for_one_timeout() {
     let mut it = Crowd::stalled(GROUPS);
     let early = it.replies_in(160);
     assert!((PLACES + 1..=GROUPS).all(|it| matches!(early.get(&it), Some(Body::Answer(_)))));
-    assert_eq!(early.len() + it.replies_in(1_000).len(), GROUPS as usize);
+    // A stalled read ends when its member asks for votes, which eight do at a time.
+    assert_eq!(early.len() + it.replies_in(2_500).len(), GROUPS as usize);
 }
 
 #[test]

@@ -3,6 +3,8 @@
 use super::rig::{ANN, BOB, Line, Response, Rig, WITHIN, Wires, acquire, group};
 use crate::harness::Computer;
 use crate::harness::files::Both;
+use quorate::Machine as _;
+use quorate::raft::Raft;
 use quorate::time::Span;
 use quorate_host::client::group::SignedRequest;
 
@@ -78,4 +80,31 @@ fn groups_without_a_quorum_keep_no_other_from_its_election() {
         }
     }
     assert_eq!((with_quorum, leaderless, following), (GROUPS * 2 / 5, 0, 0));
+}
+
+fn distant(delay_ms: usize, groups: u64) -> Rig {
+    let mut rig = Rig::empty(4, 4);
+    rig.world.delay_ms = delay_ms;
+    (1..=4).for_each(|id| rig.start(id, Computer::new(id)));
+    rig.operate(1, |it| it.create(group(1), group(groups)).and_then(|_| it.await_all())).unwrap();
+    rig
+}
+
+#[test]
+fn few_groups_hold_an_election_at_a_time() {
+    const GROUPS: u64 = 160;
+    let mut rig = distant(30, GROUPS);
+    rig.world.pass(3_000);
+    let orphans = Vec::from_iter((1..=GROUPS).filter(|it| rig.leader(*it, 1..=4) == Some(4)));
+    drop(rig.world.crash(4));
+    let mut most = 0;
+    for _ in 0..400 {
+        rig.world.pass(10);
+        let all = orphans.iter().filter_map(|it| rig.world[1].server.raft_in(group(*it)));
+        let asks = |it: &&Raft| it.role().ends_with("candidate");
+        most = most
+            .max(all.filter(asks).filter(|it| it.deadline() > Some(rig.world.now().mono)).count());
+    }
+    assert!((1..=8).contains(&most), "{most}");
+    assert!(orphans.iter().all(|it| rig.leader(*it, 1..=3).is_some()));
 }

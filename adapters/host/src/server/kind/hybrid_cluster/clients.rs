@@ -102,9 +102,15 @@ impl HybridClusterNode {
 
     /// Passes on the requests that have waited, as far as there is room.
     pub(super) fn admit_requests(&mut self, io: &mut Io) {
-        while let Some((group, all)) = self.groups.intake.admit(io.now.mono) {
+        while let Some((group, all, verdict)) = self.groups.intake.admit(io.now.mono) {
             for (from, body) in all {
-                if let Err(error) = self.pass_on(io, from, (group, &body)) {
+                let done = match verdict {
+                    Offered::Refused => {
+                        reply(io, from.0, (group, &body), ReplyBody::Busy(CROWDED.to_owned()))
+                    }
+                    _ => self.pass_on(io, from, (group, &body)),
+                };
+                if let Err(error) = done {
                     io.fail(from.0, &error);
                 }
             }
@@ -120,7 +126,7 @@ impl HybridClusterNode {
         if let Some(member) = self.started(io, group).and_then(Replica::member_mut) {
             return member.request(io, from, body);
         }
-        self.groups.intake.note(group, || false);
+        self.groups.intake.places.note(group, || false);
         let answer = self.status_elsewhere(group, body).unwrap_or_else(|| self.elsewhere(group));
         reply(io, from.0, (group, body), answer)
     }

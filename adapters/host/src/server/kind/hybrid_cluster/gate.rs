@@ -5,9 +5,10 @@
 //!    has begun does not wait, but each node can begin only a limited number at a time.
 //! 2. While more than a few councils have work, their [clock](CouncilClock) runs slow by that factor. So after a
 //!    partition, all of them together sign no more than those few would.
-//! 3. Only a few groups in each turn ask for votes. A turn takes longer on a busy node. Groups that lack too many nodes come last, because they
+//! 3. Only a few groups hold an election at a time. Groups that lack too many nodes come last, because they
 //!    ask again and again.
 
+use super::places::Places;
 use crate::group::hybrid::CouncilClock;
 use crate::sorted::{SortedMap, SortedSet};
 use quorate::id::{GroupId, Slot};
@@ -21,6 +22,11 @@ const OF_A_NODE: usize = 2 * AT_ONCE;
 /// Both limits are so many times higher once the groups share signatures: the more of them work, the less each costs.
 const WIDE: usize = 3;
 pub(super) const MOST_AT_ONCE: usize = WIDE * AT_ONCE;
+/// How many are admitted while more than `LONG_LINE` groups wait for an election. That costs far less than the epoch for which they wish.
+const BESIDE_ELECTIONS: usize = 4;
+const LONG_LINE: usize = 64;
+/// How many groups hold an election at a time on a LAN, and for how many election timeouts each counts at most.
+const ELECTIONS: (usize, u64) = (8, 4);
 /// For how many councils with work their clock runs at full speed.
 const FEW: usize = 8;
 
@@ -53,10 +59,10 @@ pub(super) struct Gate {
     pub(super) for_work: Line,
     /// The groups that may have a quorum, and the others.
     pub(super) for_votes: [Line; 2],
-    /// Until when each admitted group counts, by the clock of the councils. One without a quorum must not stop the others. If
-    /// groups usually took longer than that, more and more of them would have work.
-    admitted: SortedMap<GroupId, Instant>,
-    patience: Span,
+    /// Each lasts until a leader has committed an entry. With too many, each new leader would hear its followers too late, and step down.
+    pub(super) elections: Places,
+    /// By the clock of the councils. If groups usually outlasted their places, more and more of them would have work.
+    admitted: Places,
     width: usize,
     /// The groups that have work because of a request from another node, each with that node.
     begun: SortedMap<GroupId, Slot>,
@@ -66,9 +72,13 @@ pub(super) struct Gate {
 }
 
 impl Gate {
-    pub(super) fn new(now: Instant, clock: CouncilClock, patience: Span) -> Self {
-        let (for_work, for_votes, admitted, begun, busy) = Default::default();
-        Self { for_work, for_votes, admitted, patience, width: 1, begun, busy, clock, now }
+    /// For groups with these timeouts of PBFT and of Raft.
+    pub(super) fn new(now: Instant, clock: CouncilClock, [patience, timeout]: [Span; 2]) -> Self {
+        let (for_work, for_votes, begun, busy) = Default::default();
+        let elections =
+            Places::new(Places::scaled(ELECTIONS.0, timeout), timeout.times(ELECTIONS.1));
+        let admitted = Places::new(AT_ONCE, patience);
+        Self { for_work, for_votes, elections, admitted, width: 1, begun, busy, clock, now }
     }
 
     /// Says that the groups share signatures.
@@ -111,7 +121,7 @@ impl Gate {
             self.busy.insert(group);
         } else {
             self.busy.remove(&group);
-            self.admitted.remove(&group);
+            self.admitted.note(group, || false);
             self.begun.remove(&group);
         }
     }
@@ -131,11 +141,21 @@ impl Gate {
     /// Admits the next group, if there is room.
     pub(super) fn admit(&mut self) -> Option<GroupId> {
         let now = self.council_time();
-        self.admitted.retain(|_, until| now < *until);
-        let group =
-            (self.admitted.len() < self.width * AT_ONCE).then(|| self.for_work.next()).flatten()?;
-        self.admitted.insert(group, now.after(self.patience));
+        self.admitted.count =
+            if self.lacks_leaders() { BESIDE_ELECTIONS } else { self.width * AT_ONCE };
+        let group = self.admitted.has_room(now).then(|| self.for_work.next())??;
+        self.admitted.take(now, group);
         Some(group)
+    }
+
+    /// The next group that may ask for votes.
+    pub(super) fn next_candidate(&mut self) -> Option<GroupId> {
+        self.elections.has_room(self.now).then(|| self.for_votes.iter_mut().find_map(Line::next))?
+    }
+
+    /// Whether many groups wait for an election that they may win.
+    pub(super) fn lacks_leaders(&self) -> bool {
+        self.for_votes[0].order.len() > LONG_LINE
     }
 
     /// Whether a group waits to ask for votes.
@@ -145,12 +165,8 @@ impl Gate {
 
     /// When the next group leaves a line at the latest.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        if self.has_candidates()
-            || (!self.for_work.is_empty() && self.admitted.len() < self.width * AT_ONCE)
-        {
-            return Some(Instant::ORIGIN);
-        }
-        self.admitted.values().min().filter(|_| !self.for_work.is_empty()).map(|it| self.when(*it))
+        let work = (!self.for_work.is_empty()).then(|| self.when(self.admitted.deadline()));
+        crate::group::earlier(work, self.has_candidates().then(|| self.elections.deadline()))
     }
 }
 
@@ -163,7 +179,7 @@ mod tests {
     }
 
     fn gate() -> Gate {
-        Gate::new(at(0), CouncilClock::new(), Span::secs(1))
+        Gate::new(at(0), CouncilClock::new(), [Span::secs(1), Span::millis(150)])
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! The replicas of a node: which of them it has, and which of them need a turn.
 
+mod chores;
+
 use super::gate::{Gate, Line, MOST_AT_ONCE};
 use super::intake::Intake;
 use super::member::{Allowance, AnyMember, Recipe};
@@ -17,17 +19,9 @@ use crate::service::rules::Edition;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::asides::Records;
 use crate::storage::hybrid_replica::{self, Place, Store};
-use quorate::Machine as _;
 use quorate::id::{GroupId, Members, Slot};
 use quorate::time::{Instant, Now, Span};
 use std::sync::Arc;
-
-/// How often each group takes a turn although it is idle. It then saves what it has applied, and looks at the clocks.
-const SWEEP: Span = Span::secs(5);
-/// A node with more groups than this sweeps so many at a time, so that the busy ones do not wait for thousands of idle ones.
-const SWEPT: usize = 128;
-/// A step of the civil clock by so much gives each group a turn at once, because a group with a lease must write it down (C19).
-const STEP: Span = Span::millis(10);
 
 /// For how long the groups share each turn after two of them have had requests.
 const SHARING: Span = Span::millis(100);
@@ -62,8 +56,6 @@ struct Entry {
     /// Its places in the queues.
     timers: [Option<Instant>; 2],
     awaits: Option<u64>,
-    /// The deadline of Raft at which it asks for votes without waiting in line.
-    campaigns_at: Option<Instant>,
 }
 
 pub(super) struct Groups {
@@ -85,6 +77,8 @@ pub(super) struct Groups {
     raise_at: Instant,
     all: SortedMap<GroupId, Box<Entry>>,
     stirred: SortedSet<GroupId>,
+    /// The groups that have not heard yet that a node has fallen silent or has returned.
+    untold: Line,
     /// By the node's clock, and by that of the councils.
     timers: [SortedSet<(Instant, GroupId)>; 2],
     /// By the number of the record that each group waits for.
@@ -127,10 +121,15 @@ impl Groups {
         let origin = Origin::File { config: Box::new(config.directory.clone()), joins };
         let first =
             Replica::new(DIRECTORY, of_directory, origin, open(DIRECTORY, (Slot::new(0), 0))?);
-        let gate = Gate::new(io.now.mono, out.own.clock.clone(), config.directory.council.timeout);
+        let timeout = super::election_timeout(&config);
+        let gate = Gate::new(
+            io.now.mono,
+            out.own.clock.clone(),
+            [config.directory.council.timeout, timeout],
+        );
         let (all, stirred, timers, awaited) = Default::default();
         let mut it = Self {
-            intake: Intake::new(super::election_timeout(&config)),
+            intake: Intake::new(timeout),
             config,
             recipe,
             directory,
@@ -142,6 +141,7 @@ impl Groups {
             raise_at: Instant::ORIGIN,
             all,
             stirred,
+            untold: Line::default(),
             timers,
             awaited,
             gate,
@@ -205,10 +205,7 @@ impl Groups {
     }
 
     fn add(&mut self, group: GroupId, replica: Replica) {
-        self.all.insert(
-            group,
-            Box::new(Entry { replica, timers: [None; 2], awaits: None, campaigns_at: None }),
-        );
+        self.all.insert(group, Box::new(Entry { replica, timers: [None; 2], awaits: None }));
         self.stirred.insert(group);
     }
 
@@ -237,7 +234,7 @@ impl Groups {
         for group in Vec::from_iter(gone.map(|it| it.0)) {
             let Some(mut it) = self.all.remove(&group) else { continue };
             self.gate.note(group, false);
-            self.intake.note(group, || false);
+            self.intake.places.note(group, || false);
             self.timers
                 .iter_mut()
                 .zip(&mut it.timers)
@@ -314,25 +311,6 @@ impl Groups {
         }
     }
 
-    fn sweep(&mut self, now: Now) {
-        let offset =
-            now.wall.map(|it| i128::from(it.as_micros()) - i128::from(now.mono.as_micros()));
-        let has_stepped = offset
-            .zip(self.offset)
-            .is_some_and(|(now, then)| now.abs_diff(then) >= STEP.as_micros().into());
-        if !has_stepped && now.mono < self.sweep_at {
-            return;
-        }
-        let (from, count) =
-            if has_stepped { (DIRECTORY, usize::MAX) } else { (self.sweep_from, SWEPT) };
-        self.offset = if from == DIRECTORY { offset } else { self.offset };
-        let mut rest = self.all.range(from..).map(|it| *it.0);
-        let due = Vec::from_iter(rest.by_ref().take(count));
-        self.sweep_from = rest.next().unwrap_or(DIRECTORY);
-        self.sweep_at = now.mono.after(SWEEP.divided(self.all.len().div_ceil(SWEPT) as u64));
-        due.into_iter().for_each(|it| self.get_mut(it).into_iter().for_each(Replica::sweep));
-    }
-
     /// Notes a client's request for a group.
     pub(super) fn note_asked(&mut self, now: Instant, group: GroupId) {
         if group != self.asked.0 {
@@ -373,14 +351,11 @@ impl Groups {
         if self.stirred.len() >= THRIFT.0 {
             self.thrift_until = io.now.mono.after(THRIFT.1);
         }
-        self.sweep(io.now);
         self.raise_next(io.now);
-        for (timers, now) in self.timers.iter().zip([io.now.mono, self.gate.council_time()]) {
-            self.stirred.extend(timers.iter().take_while(|it| it.0 <= now).map(|it| it.1));
-        }
         self.stirred.extend(
             self.awaited.iter().take_while(|it| it.0 <= out.journal.durable).map(|it| it.1),
         );
+        self.stir_due(io.now);
         self.served = self.stirred.len();
         let share = (REQUESTS / self.stirred.len().max(2)).max(LEAST_SHARE);
         self.share = if io.now.mono < self.asked.1 { share } else { usize::MAX };
@@ -411,7 +386,7 @@ impl Groups {
         }
         let mut campaigns = if self.is_loaded() { STARTS } else { 1 };
         while campaigns > 0
-            && let Some(group) = self.gate.for_votes.iter_mut().find_map(Line::next)
+            && let Some(group) = self.gate.next_candidate()
         {
             campaigns -= usize::from(self.campaign(group, (io, out), silent)?);
         }
@@ -437,15 +412,10 @@ impl Groups {
         silent: Members,
     ) -> Result<bool, Stopped> {
         let now = io.now.mono;
-        let raft = self.member(group).filter(|it| it.wants_election(now)).map(AnyMember::raft);
-        let campaign = raft.is_some();
-        // Raft takes such a wait for a suspension, and only restarts its timer. In a long line it would never ask.
-        let is_late = raft.is_some_and(|it| {
-            it.deadline().is_some_and(|at| now.since(at) > it.config().election_timeout)
-        });
+        let campaign = self.member(group).is_some_and(|it| it.wants_election(now));
         self.turn_of(group, (io, out), (Allowance { campaign, ..Allowance::default() }, silent))?;
-        if let Some(it) = self.all.get_mut(&group).filter(|_| is_late) {
-            it.campaigns_at = it.replica.member().and_then(|it| it.raft().deadline());
+        if campaign && self.member(group).is_some_and(|it| !it.is_cut_off()) {
+            self.gate.elections.take(now, group);
         }
         Ok(campaign)
     }
@@ -470,7 +440,7 @@ impl Groups {
         (io, out): (&mut Io, &mut Outlet),
         (may, silent): (Allowance, Members),
     ) -> Result<(), Stopped> {
-        let mut how = (
+        let how = (
             Allowance {
                 gather: group != DIRECTORY && self.gate.is_loaded(),
                 requests: self.share,
@@ -481,8 +451,7 @@ impl Groups {
             },
             silent,
         );
-        let Some(Entry { replica, timers, awaits, campaigns_at }) =
-            self.all.get_mut(&group).map(Box::as_mut)
+        let Some(Entry { replica, timers, awaits }) = self.all.get_mut(&group).map(Box::as_mut)
         else {
             self.gate.note(group, false);
             return Ok(());
@@ -490,10 +459,8 @@ impl Groups {
         if replica.site().is_some_and(|it| it.placement.seats.len() >= RAISES_AT) {
             replica.member_mut().into_iter().for_each(|it| it.raise_rules(io.now, self.rules));
         }
-        how.0.campaign |= campaigns_at.is_some()
-            && *campaigns_at == replica.member().and_then(|it| it.raft().deadline());
         replica.turn(io, out, how)?;
-        self.intake.note(group, || replica.member().is_some_and(AnyMember::has_requests));
+        self.intake.places.note(group, || replica.member().is_some_and(AnyMember::has_requests));
         out.observer.follow(io.now.mono, group, replica.member().map(AnyMember::raft));
         if let Some(it) = replica.member().filter(|it| it.needs_rules(self.rules)) {
             let is_idle = self.rules.version > 1 && !it.has_clients();
@@ -503,6 +470,9 @@ impl Groups {
             replica.deadlines(),
             replica.member().is_some_and(|it| it.wants_election(io.now.mono)),
         );
+        self.gate
+            .elections
+            .note(group, || !wants_election && replica.member().is_some_and(is_electing));
         if wants_election {
             let is_cut_off = replica.member().is_some_and(AnyMember::is_cut_off);
             self.gate.for_votes[usize::from(is_cut_off)].join(group);
@@ -521,8 +491,9 @@ impl Groups {
 
     /// When a group needs a turn, if nothing arrives. `durable` counts the durable records.
     pub(super) fn deadline(&self, durable: u64) -> Instant {
-        let is_due =
-            !self.stirred.is_empty() || self.awaited.first().is_some_and(|it| it.0 <= durable);
+        let is_due = !self.stirred.is_empty()
+            || !self.untold.is_empty()
+            || self.awaited.first().is_some_and(|it| it.0 <= durable);
         let [own, of_councils] = self.timers.each_ref().map(|it| it.first().map(|it| it.0));
         let times = [
             is_due.then_some(Instant::ORIGIN),
@@ -534,6 +505,12 @@ impl Groups {
         ];
         times.into_iter().flatten().fold(self.sweep_at, Instant::min)
     }
+}
+
+/// Whether a member waits for a leader, or for its first commit.
+fn is_electing(member: &dyn AnyMember) -> bool {
+    let raft = member.raft();
+    raft.leader().is_none() || raft.log().term_at(raft.commit()) != Some(raft.term())
 }
 
 /// Moves a group from its present place in a queue to the next one.

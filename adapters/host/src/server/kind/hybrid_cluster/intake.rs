@@ -2,6 +2,7 @@
 //!
 //! If thousands of groups woke at once, their messages would wait for longer than the election timeout, and each would elect a leader.
 
+use super::places::Places;
 use crate::server::io::ConnectionId;
 use crate::service::size::WAITING_BYTES;
 use crate::sorted::SortedMap;
@@ -10,9 +11,8 @@ use quorate::id::GroupId;
 use quorate::time::{Instant, Span};
 use std::collections::VecDeque;
 
-/// A node has one place for each such part of the election timeout: a longer timeout means longer round trips. It has at least `PLACES`.
-const PER_PLACE: Span = Span::micros(2_500);
-const PLACES: u64 = 64;
+/// For how many groups a node has places on a LAN.
+const PLACES: usize = 64;
 /// How many requests wait for one group, and for all.
 const OF_A_GROUP: usize = 1_024;
 const IN_ALL: usize = 16_384;
@@ -38,9 +38,8 @@ pub(super) enum Offered {
 
 pub(super) struct Intake {
     timeout: Span,
-    places: usize,
-    /// Until when each group keeps its place at most. One that commits nothing must not stop the others.
-    placed: SortedMap<GroupId, Instant>,
+    most: usize,
+    pub(super) places: Places,
     /// The groups that wait, each with the time since when.
     line: VecDeque<(GroupId, Instant)>,
     waiting: SortedMap<GroupId, Requests>,
@@ -52,18 +51,28 @@ pub(super) struct Intake {
 impl Intake {
     /// For groups with this election timeout.
     pub(super) fn new(timeout: Span) -> Self {
-        let places = (timeout.as_micros() / PER_PLACE.as_micros()).max(PLACES) as usize;
-        let (placed, line, waiting, count, bytes) = Default::default();
+        let most = Places::scaled(PLACES, timeout);
+        let (line, waiting, count, bytes) = Default::default();
         Self {
             timeout,
-            places,
-            placed,
+            most,
+            places: Places::new(most, timeout),
             line,
             waiting,
             count,
             bytes,
             crowded_until: Instant::ORIGIN,
         }
+    }
+
+    /// Says whether the node has timers or elections that it has had no room for.
+    pub(super) fn set_behind(&mut self, is_behind: bool) {
+        self.places.count = match self.line.len() > self.most {
+            _ if is_behind => self.most / 4,
+            // These groups quiesce between their turns, which doubles their messages.
+            true => self.most / 2,
+            false => self.most,
+        };
     }
 
     /// While any group waits, so does one that has a place. Otherwise a busy group would never give its place up.
@@ -74,8 +83,8 @@ impl Intake {
         from: Sender,
         body: &[u8],
     ) -> Offered {
-        if self.line.is_empty() && (self.has_room() || self.placed.contains_key(&group)) {
-            self.placed.insert(group, now.after(self.timeout));
+        if self.line.is_empty() && (self.places.has(group) || self.places.has_room(now)) {
+            self.places.take(now, group);
             return Offered::Passes;
         }
         self.crowded_until = now.after(self.timeout);
@@ -96,45 +105,35 @@ impl Intake {
         Offered::Waits
     }
 
-    const fn has_room(&self) -> bool {
-        self.placed.len() < self.places
-    }
-
-    /// The requests of the next group, if there is a place for it.
-    pub(super) fn admit(&mut self, now: Instant) -> Option<(GroupId, Requests)> {
-        if !self.has_room() {
-            self.placed.retain(|_, until| now < *until);
-        }
-        let (group, _) = self.has_room().then(|| self.line.pop_front())??;
+    /// The requests of the next group, if there is a place for it, or if they are refused because their clients have repeated them by now.
+    pub(super) fn admit(&mut self, now: Instant) -> Option<(GroupId, Requests, Offered)> {
+        let is_late = now.since(self.line.front()?.1) > LONGEST.times(2);
+        let (group, _) =
+            (is_late || self.places.has_room(now)).then(|| self.line.pop_front())??;
         let all = self.waiting.remove(&group)?;
         self.count -= all.len();
         self.bytes -= bytes_in(&all);
-        self.placed.insert(group, now.after(self.timeout));
         self.crowded_until = now.after(self.timeout);
-        Some((group, all))
-    }
-
-    /// Frees the place of a group, unless it still has requests.
-    pub(super) fn note(&mut self, group: GroupId, has_requests: impl FnOnce() -> bool) {
-        if self.placed.contains_key(&group) && !has_requests() {
-            self.placed.remove(&group);
+        if is_late {
+            return Some((group, all, Offered::Refused));
         }
+        self.places.take(now, group);
+        Some((group, all, Offered::Passes))
     }
 
     /// Lifts the limit, so that a node that stops answers every request.
     pub(super) const fn open(&mut self) {
-        self.places = usize::MAX;
+        (self.most, self.places.count) = (usize::MAX, usize::MAX);
     }
 
     /// Whether requests have had to wait lately.
     pub(super) fn is_crowded(&self, now: Instant) -> bool {
-        now < self.crowded_until
+        now < self.crowded_until || self.places.count < self.most
     }
 
     /// When the next group leaves the line at the latest.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.line.front()?;
-        if self.has_room() { Some(Instant::ORIGIN) } else { self.placed.values().min().copied() }
+        self.line.front().map(|_| self.places.deadline())
     }
 }
 
@@ -157,7 +156,7 @@ mod tests {
 
     fn full() -> Intake {
         let mut it = Intake::new(Span::millis(150));
-        (1..=PLACES)
+        (1..=PLACES as u64)
             .chain([1])
             .for_each(|group| assert_eq!(offer(&mut it, 0, group, 1), Offered::Passes));
         it
@@ -170,12 +169,22 @@ mod tests {
         let admit =
             |it: &mut Intake, millis| it.admit(at(millis)).map(|it| (it.0.number(), it.1.len()));
         assert_eq!((admit(&mut it, 0), it.deadline()), (None, Some(at(150))));
-        it.note(GroupId::new(2), || false);
+        it.places.note(GroupId::new(2), || false);
         assert_eq!(
             [0, 149, 150].map(|now| admit(&mut it, now)),
             [Some((100, 2)), None, Some((1, 1))]
         );
         assert_eq!((it.deadline(), it.count, it.bytes), (None, 0, 0));
+    }
+
+    #[test]
+    fn a_request_that_has_waited_for_a_second_is_refused() {
+        let mut it = full();
+        assert_eq!([0, 1].map(|now| offer(&mut it, now, 100 + now, 1)), [Offered::Waits; 2]);
+        assert_eq!(
+            [(); 2].map(|()| it.admit(at(1_001)).unwrap().2),
+            [Offered::Refused, Offered::Passes]
+        );
     }
 
     #[test]

@@ -13,6 +13,7 @@ mod liveness;
 mod member;
 mod observing;
 mod outlet;
+mod places;
 mod port;
 mod replica;
 mod roll_call;
@@ -281,7 +282,7 @@ impl HybridClusterNode {
         }
         let (pinged, has_changed) = self.liveness.look(io.now.mono);
         if has_changed {
-            self.groups.for_each(|_| {});
+            self.groups.tell_all();
         }
         if !self.must_stop {
             self.spreading.turn(

@@ -36,6 +36,9 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
         if !self.held.is_empty() && (may.work || self.is_busy()) {
             self.admit(now);
         }
+        if may.campaign && self.served.group != GroupId::ZERO && self.wants_election(now.mono) {
+            self.served.member.node.driver.core_mut().inner_mut().excuse_delay(now);
+        }
         self.plan_timers(now.mono, may, is_steady);
         let later = self.postpone(may.requests);
         let short = is_steady.then(|| self.served.member.steady_turn(now, &mut self.served.inbox));
