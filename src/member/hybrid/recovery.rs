@@ -15,7 +15,7 @@ use crate::council::{self, Council};
 use crate::group::wiring::{Governing, Wiring};
 use crate::group::{self, Group};
 use crate::id::{Index, Slot};
-use crate::limits::{MESSAGE, MOST, PAYLOAD, PROOF, by_backend};
+use crate::limits::{Limits, MESSAGE, MOST, PAYLOAD, PROOF, by_backend};
 use crate::member::config::{require, slot_among};
 use crate::member::encoded::Encoded;
 use crate::member::frames::Fragments;
@@ -161,11 +161,7 @@ impl<K: Keys> Seed<K> {
         config.check_keys()?;
         now.wall.ok_or(RecoverError::NoWallClock)?;
         let limits = config.limits();
-        require("QUORATE_ENTRIES", MOST.entries, limits.entries_for_group())?;
-        // A group accepts some shorter logs, but may stall with them.
-        if limits.runs < 16 || limits.entries < limits.entries_for_group() {
-            return Err(ConfigError::Hybrid(group::ConfigError::LogTooShort).into());
-        }
+        check_log(MOST.entries, &limits)?;
         // A council keeps an answer for good for each client that it has ever had, for each slot and for the operator.
         let places = MOST.sessions.saturating_sub(limits.members) as u64;
         if config.clients.iter().map(|it| it.0.number()).max().unwrap_or(0) >= places {
@@ -281,4 +277,13 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         self.council.states().for_each(|it| record_state(it.0, &it.1, cx));
         log::image(self.group.replica(), cx);
     }
+}
+
+pub(super) fn check_log(capacity: usize, limits: &Limits) -> Result<(), ConfigError> {
+    require("QUORATE_ENTRIES", capacity, limits.entries_for_group())?;
+    // A group accepts some shorter logs, but may stall with them.
+    if limits.runs < 16 || limits.entries < limits.entries_for_group() {
+        return Err(ConfigError::Hybrid(group::ConfigError::LogTooShort));
+    }
+    Ok(())
 }

@@ -1,6 +1,6 @@
 //! The capacities that `limits` computes hold the longest values that liars can make.
 
-use super::{council::Subject, messages::Topic};
+use super::{council::Subject, messages::Topic, recovery::check_log};
 use crate::bounded::List;
 use crate::certificates::{Certificate, Proofs, SignedNewView};
 use crate::codec::{Codec, Count};
@@ -9,9 +9,9 @@ use crate::group::{
     Answer, COMMANDS, Charter, Critical, Decree, Notes, Point, Report, Seat, client_of,
 };
 use crate::id::{ClientId, Digest, Members, NodeId, Slot};
-use crate::limits::{COMMAND, COUNCIL_STATE, DECREE, MESSAGE, MOST, PROOF, REQUESTS};
+use crate::limits::{COMMAND, COUNCIL_STATE, DECREE, Limits, MESSAGE, MOST, PROOF, REQUESTS};
 use crate::member::frames::{Fragments, Head};
-use crate::member::{NoKeys, config::RULES, encoded::Command, keys::HashOf};
+use crate::member::{ConfigError, NoKeys, config::RULES, encoded::Command, keys::HashOf};
 use crate::{Position, StateMachine, pbft, quorum};
 use core::iter::{repeat, repeat_n};
 
@@ -92,4 +92,11 @@ fn all_other_members_can_send_the_longest_message_at_once() {
     };
     assert_eq!([send(bytes.get(1..).unwrap()), send(&bytes)], [Some(()), None]);
     assert_eq!(whole, MOST.members - 1);
+}
+
+#[test]
+fn a_log_that_is_too_short_names_its_variable() {
+    let check = |entries| check_log(entries, &Limits { entries, ..MOST });
+    assert_eq!(check(56), Ok(()));
+    assert_eq!(check(55), Err(ConfigError::Capacity { variable: "QUORATE_ENTRIES", least: 56 }));
 }
