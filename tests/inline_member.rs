@@ -62,6 +62,8 @@ struct Group {
     client: Client<Data, Toy>,
     /// So many of the first members reach no other.
     cut_off: usize,
+    /// What the client sends to a member reaches the one whose place differs in these bits.
+    detour: usize,
     micros: u64,
 }
 
@@ -94,7 +96,7 @@ impl Group {
         for output in outputs {
             match output {
                 client::Output::Send { to, ref bytes } => {
-                    self.step(to.number() as usize, Input::Request { from: 0, bytes })
+                    self.step(to.number() as usize ^ self.detour, Input::Request { from: 0, bytes })
                 }
                 client::Output::Done(outcome) => return Some(outcome),
                 _ => {}
@@ -114,6 +116,7 @@ impl Group {
                     self.step(to.number() as usize, Input::Frame { from, bytes })
                 }
                 Output::Answer { ref bytes, .. } => {
+                    let from = NodeId::new((at ^ self.detour) as u64);
                     outcome = outcome.or(self.step_client(client::Input::Answer { from, bytes }))
                 }
                 Output::Erase { file } => self.files[at][file].clear(),
@@ -146,8 +149,8 @@ fn founded(nodes: usize) -> Group {
         .with_client(id, toy(9).public());
     let client = Client::new(&config, 1).unwrap().with_keys(id, toy(9)).unwrap();
     let files = vec![Default::default(); nodes];
-    let (members, outputs, cut_off, micros) = Default::default();
-    let mut group = Group { config, members, files, outputs, client, cut_off, micros };
+    let (members, outputs, cut_off, detour, micros) = Default::default();
+    let mut group = Group { config, members, files, outputs, client, cut_off, detour, micros };
     group.start();
     group
 }
@@ -238,4 +241,54 @@ fn a_proof_or_a_client_beyond_the_capacities_is_refused() {
         assert!(refusal::<0>(3).unwrap().starts_with("give each client an id"));
         assert_eq!(refusal::<1>(2).unwrap(), "build the program with QUORATE_PROOF=65 or more");
     });
+}
+
+/// Each member alone fills its document with names of this length. Together they are too many.
+#[cfg(not(feature = "alloc"))]
+fn merge_four_full_sides(length: usize) {
+    let name = |side: usize, nth: usize| Name::new(&format!("{side}{nth:0length$}")).unwrap();
+    let wait = |group: &mut Group, secs| (0..200 * secs).for_each(|_| _ = group.pass_5_ms());
+    let (mut group, mut taken) = (founded(4), Vec::new());
+    group.add(Request::Normal);
+    group.cut_off = 4;
+    wait(&mut group, 4);
+    for side in 0..4 {
+        group.detour = side;
+        taken.extend((0..40).map(|nth| name(side, nth)).filter(|&name| {
+            let write = Command::Write { name, text: quorate::data::Text::new("x").unwrap() };
+            group.ask(&Request::Anyway(write)) == Outcome::Unmerged(Response::Done)
+        }));
+    }
+    (group.cut_off, group.detour) = (0, 0);
+    let rests = (0..12).any(|_| {
+        let files = group.files.clone();
+        wait(&mut group, 5);
+        files == group.files
+    });
+    assert!(rests, "the members write without end");
+    assert!(group.members.iter().any(|it| it.unmerged().is_some()));
+    assert_eq!(group.add(Request::Normal), Outcome::Done(Response::Count(2)));
+
+    // With room, every change arrives.
+    for _ in 0..6 {
+        taken.retain(|&name| {
+            group.members[0].state().text(name).is_none()
+                || group.ask(&Request::Normal(Command::Delete { name }))
+                    != Outcome::Done(Response::Done)
+        });
+        wait(&mut group, if taken.is_empty() { 0 } else { 8 });
+    }
+    assert_eq!(taken, []);
+}
+
+#[test]
+#[cfg(not(feature = "alloc"))]
+fn a_merge_beyond_the_snapshot_does_not_stop_the_group() {
+    on_a_large_stack(|| merge_four_full_sides(40));
+}
+
+#[test]
+#[cfg(not(feature = "alloc"))]
+fn a_merge_beyond_the_document_does_not_wear_out_the_flash() {
+    on_a_large_stack(|| merge_four_full_sides(2));
 }

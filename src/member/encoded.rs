@@ -38,7 +38,7 @@ crate::impl_codec!(enum Command { 0 => Whole(bytes), 1 => Piece { of, offset, is
 pub(super) struct Encoded<S> {
     pub(super) inner: S,
     /// The pieces of the merge that is under way.
-    pieces: LongBytes,
+    pub(super) pieces: LongBytes,
 }
 
 impl<S: State> Encoded<S> {

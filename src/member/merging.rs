@@ -2,12 +2,12 @@
 
 use super::config::require;
 use super::encoded::{Command, Encoded, LongBytes};
-use super::frames::{Encoding, Fragment};
+use super::frames::{Checksum, Encoding, Fragment};
 use super::journal::Written;
 use super::mode::{Context, Drive, ForMerging, MERGES, Own, Run, capacities};
 use super::records::{Kind, Records};
 use super::requests::{Caller, Reply};
-use super::{ConfigError, Member, Mode, Output, RecoverError, Status};
+use super::{ConfigError, Member, Mode, Output, RecoverError, State, Status};
 use crate::bounded::{List, Map, apart};
 use crate::codec::{Codec, Malformed, decode_all, digest};
 use crate::crdt::{Actor, Document};
@@ -15,7 +15,9 @@ use crate::event::Event;
 use crate::group::degraded::{self, Happened, Present};
 use crate::group::{Degraded, Mergeable};
 use crate::id::{ClientId, EntryId, NodeId, Slot};
-use crate::limits::{ACTORS, COMMAND, DOCUMENT, MOST, NAME, PART, TEXT, VALUES, inline, larger};
+use crate::limits::{
+    ACTORS, COMMAND, DOCUMENT, IS_INLINE, MOST, NAME, PART, TEXT, VALUES, inline, larger,
+};
 use crate::machine::{Machine, Outbox, Refused};
 use crate::replica::{self, Replica, Request};
 use crate::time::{Instant, Now};
@@ -24,6 +26,8 @@ use crate::time::{Instant, Now};
 const PART_BYTES: usize = 64 + 60 * ACTORS + 34 * PART + 5 * COMMAND;
 /// The bytes of a snapshot with nothing but short responses and a full document.
 const SNAPSHOT_BYTES: usize = 128 + 40 * MOST.sessions + DOCUMENT / 2 * 3;
+/// More parts than a merge has.
+const ROUND: usize = 3 * VALUES / PART + DOCUMENT / COMMAND / 2;
 
 type DocumentOf<S> = Document<<S as Mergeable>::Place, <S as Mergeable>::Data>;
 type OutputOf<S> = degraded::Output<<S as Mergeable>::Place, <S as Mergeable>::Data>;
@@ -64,9 +68,50 @@ struct Kept {
     answered: List<ClientId, { MOST.sessions }>,
     /// The merge to submit with its digest, and how many of its bytes are submitted once its session is.
     merge: Option<(LongBytes, u64, Option<usize>)>,
+    attempts: Attempts,
+}
+
+/// The parts that a leader has had since the log's document last merged something or changed its size. The log refuses a merge that does
+/// not fit only at its end, so repeating it without pauses would wear out the flash of all boards.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+struct Attempts {
+    document: u64,
+    parts: u16,
+}
+
+impl Attempts {
+    /// Counts a part, and says whether to submit it. One that is left out comes again after a timeout, so the pauses double.
+    fn admit<K: Ord, T>(&mut self, log: &Document<K, T>) -> bool {
+        let mut sum = Checksum::NEW;
+        let mut merged = log.seen().iter().filter(|it| it.0 != Actor::LOG);
+        let _ = merged.try_for_each(|it| it.1.encode(&mut sum));
+        let document = sum.0 ^ log.bytes() as u64;
+        let parts = if document == self.document { self.parts.wrapping_add(1) } else { 0 };
+        *self = Self { document, parts };
+        (usize::from(parts) / ROUND).saturating_add(1).is_power_of_two()
+    }
 }
 
 impl Kept {
+    /// Whether a part of so many bytes may enter the log of a board. It is in each snapshot until its merge ends, and the log is too
+    /// short to get there without one. Clients may fill the document meanwhile.
+    #[inline(never)]
+    fn admits<S: State + Mergeable>(
+        &mut self,
+        replica: &Replica<Encoded<S>>,
+        bytes: usize,
+        cx: &mut Context<'_>,
+    ) -> bool {
+        let (log, replaced) = (replica.state().inner.document(), replica.state().pieces.len());
+        let needed = bytes.saturating_add(log.limit().saturating_sub(log.bytes()));
+        let fits = replica.room_in_snapshot() >= Some(needed.saturating_sub(replaced));
+        if !fits {
+            let limit = replica.raft().config().limits.snapshot.try_into().unwrap_or(u32::MAX);
+            cx.event(Event::StateTooLarge { limit });
+        }
+        fits && self.attempts.admit(log)
+    }
+
     #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn orphan(&mut self, values: usize, document: &impl Codec, cx: &mut Context<'_>) {
         self.orphans.clear();
@@ -103,12 +148,12 @@ impl<M: Mode<State: Mergeable>> Member<Merging<M>> {
     }
 }
 
-fn check_capacities(members: usize) -> Result<(), ConfigError> {
+fn check_capacities(members: usize, document: usize, snapshot: usize) -> Result<(), ConfigError> {
     // The log is an actor too. One change must be able to replace a value of each member.
     require("QUORATE_ACTORS", ACTORS, members.saturating_add(1))?;
     require("QUORATE_PART", PART, members)?;
-    require("QUORATE_DOCUMENT", DOCUMENT, PART_BYTES)?;
-    require("QUORATE_SNAPSHOT", MOST.snapshot, SNAPSHOT_BYTES)
+    require("QUORATE_DOCUMENT", document, PART_BYTES)?;
+    require("QUORATE_SNAPSHOT", snapshot, SNAPSHOT_BYTES)
 }
 
 fn config(own: &Own) -> degraded::Config {
@@ -220,7 +265,7 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
         if M::NUMBER & MERGES != 0 {
             return Err(ConfigError::Unused.into());
         }
-        check_capacities(own.config.limits().members)?;
+        check_capacities(own.config.limits().members, DOCUMENT, MOST.snapshot)?;
         M::prepare(now, own, keys, records)
     }
 
@@ -332,6 +377,9 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
         {
             self.inner.recall_commit(self.applied, cx);
         }
+        if self.is_degraded() {
+            self.kept.attempts.parts = 0;
+        }
         let _ = self.step(Happened::Nothing, cx);
         self.submit_merge(cx);
         let log = self.inner.replica().state().inner.document().seen();
@@ -441,6 +489,9 @@ impl<M: Mode<State: Mergeable>> Outbox<OutputOf<M::State>> for Performer<'_, '_,
             degraded::Output::Merge(part) => apart(|| {
                 let (command, mut whole) = (M::State::merge(part), LongBytes::new());
                 let of = command.encode(&mut whole).ok().map(|()| digest(&whole));
+                if IS_INLINE && !kept.admits(inner.replica(), whole.len(), cx) {
+                    return;
+                }
                 // A long merge that is repeated goes on where it is.
                 kept.merge = kept
                     .merge
@@ -460,7 +511,17 @@ impl<M: Mode<State: Mergeable>> Outbox<OutputOf<M::State>> for Performer<'_, '_,
 #[cfg(not(feature = "alloc"))]
 fn a_document_needs_room_for_each_member() {
     let lacks = |variable, least| Err(ConfigError::Capacity { variable, least });
-    assert_eq!(check_capacities(PART), Ok(()));
-    assert_eq!(check_capacities(PART + 1), lacks("QUORATE_PART", PART + 1));
-    assert_eq!(check_capacities(ACTORS), lacks("QUORATE_ACTORS", ACTORS + 1));
+    let check = |members| check_capacities(members, DOCUMENT, MOST.snapshot);
+    assert_eq!(check(PART), Ok(()));
+    assert_eq!(check(PART + 1), lacks("QUORATE_PART", PART + 1));
+    assert_eq!(check(ACTORS), lacks("QUORATE_ACTORS", ACTORS + 1));
+}
+
+#[test]
+#[cfg(not(feature = "alloc"))]
+fn a_document_needs_room_for_a_part_and_a_snapshot_for_a_document() {
+    let lacks = |variable, least| Err(ConfigError::Capacity { variable, least });
+    assert_eq!(check_capacities(4, 1_936, 3_520), Ok(()));
+    assert_eq!(check_capacities(4, 1_935, 3_520), lacks("QUORATE_DOCUMENT", 1_936));
+    assert_eq!(check_capacities(4, 1_936, 3_519), lacks("QUORATE_SNAPSHOT", 3_520));
 }

@@ -198,11 +198,16 @@ impl<S: StateMachine> Replica<S> {
 
     /// Whether a snapshot of the present state would be within the limit.
     pub(crate) fn fits_snapshot(&self) -> bool {
+        self.room_in_snapshot().is_some()
+    }
+
+    /// By how many bytes it would be within the limit.
+    pub(crate) fn room_in_snapshot(&self) -> Option<usize> {
         let configuration = self.raft.log().configuration_at(self.applied.entry.index);
         let (parts, mut count) =
             ((self.applied, configuration, &self.sessions, &self.roster), Count::default());
-        encode(parts, &self.state, &mut count).is_ok()
-            && count.0 <= self.raft.config().limits.snapshot
+        encode(parts, &self.state, &mut count).ok()?;
+        self.raft.config().limits.snapshot.checked_sub(count.0)
     }
 
     fn should_compact(&self) -> bool {
