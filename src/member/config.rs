@@ -142,7 +142,8 @@ impl Config {
     }
 
     /// When a [`Merging`](super::Merging) member takes changes without a quorum, and how many. By default it begins after 2 s, or after four
-    /// election timeouts if that is longer, and takes changes for 30 s and up to 1 MiB.
+    /// election timeouts if that is longer, and takes changes for 30 s and up to 1 MiB. The interval of the exchange is at least
+    /// two fifths of the election timeout.
     #[must_use]
     pub const fn with_degraded(mut self, degraded: group::degraded::Config) -> Self {
         self.degraded = Some(degraded);

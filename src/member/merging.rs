@@ -162,6 +162,8 @@ fn config(own: &Own) -> degraded::Config {
         after: usual.after.max(own.config.timeout.times(4)),
         ..usual
     });
+    // More questions would fill the queue of a slow member, and a merge would be given up before it is committed.
+    config.exchange.interval = config.exchange.interval.max(own.config.timeout.times(2).divided(5));
     config.exchange.bytes =
         config.exchange.bytes.min(own.config.longest_command().saturating_mul(4));
     config

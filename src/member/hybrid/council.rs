@@ -5,6 +5,7 @@ use super::constitution::Constitution;
 use super::critical::Callers;
 use super::keyring::{Checked, Keyring, payload_digest, state_digest};
 use super::messages::Topic;
+use super::recall::Recall;
 use crate::bounded::{Shared, apart};
 use crate::certificates::{Accusation, Rejected, Sign, Signed, Verify};
 use crate::codec::{Codec, Malformed, decode_all};
@@ -222,7 +223,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             Subject::ViewChange => apart(|| {
                 let it = decode_all(bytes)?;
                 if member.wants(from, &Packet::ViewChange(&it)) {
-                    let it = host.own.ring.check_view_change(it).map_err(rejected)?;
+                    let ring = Recall { ring: &host.own.ring, vault: member.vault() };
+                    let it = ring.check_view_change(it).map_err(rejected)?;
                     member.on_view_change(now, &Shared::new(it), host);
                 }
                 Ok(())
@@ -232,7 +234,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 if let Some(it) =
                     Some(decode_all(bytes)?).filter(|it| member.wants(from, &Packet::Stable(it)))
                 {
-                    member.on_stable(now, host.own.ring.check_stable(it).map_err(rejected)?, host);
+                    let ring = Recall { ring: &host.own.ring, vault: member.vault() };
+                    member.on_stable(now, ring.check_stable(it).map_err(rejected)?, host);
                 }
             }
             Subject::Request => apart(|| {
@@ -280,7 +283,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             if !self.council.wants(from, &Packet::NewView(&it)) {
                 return Ok(None);
             }
-            let it = self.host.ring.check_new_view(it).map_err(|_| Malformed)?;
+            let ring = Recall { ring: &self.host.ring, vault: self.council.vault() };
+            let it = ring.check_new_view(it).map_err(|_| Malformed)?;
             Ok(self.council.keep_new_view(Shared::new(it)))
         })?;
         if let Some(it) = &begun {
@@ -306,7 +310,9 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         if !self.council.wants(from, &Packet::Message(&signed, None)) {
             return Ok(());
         }
-        ring.check_sender((signed.what.into(), from, &signed.signature)).map_err(|_| Malformed)?;
+        Recall { ring, vault: self.council.vault() }
+            .check_sender((signed.what.into(), from, &signed.signature))
+            .map_err(|_| Malformed)?;
         let payload = match signed.what {
             Message::Vote(it) if self.council.is_proposal(from, &signed.what) => ring
                 .check_payload(&cx.own.config, (it.value.digest, bytes), |it| {

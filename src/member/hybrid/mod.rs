@@ -9,6 +9,7 @@ mod keyring;
 #[cfg(feature = "alloc")]
 pub(super) mod liar;
 mod messages;
+mod recall;
 mod recovery;
 #[cfg(test)]
 #[cfg(not(feature = "alloc"))]
