@@ -27,7 +27,7 @@ use quorate::{
     Event, Machine, Outbox, Position, StateMachine, hlc, node::Node, pbft::Pbft,
     reconcile::Reconciler, time::Now,
 };
-use quorate_flash::Flash;
+use quorate_flash::{Files, Flash};
 
 #[panic_handler]
 fn panic(_: &PanicInfo<'_>) -> ! {
@@ -250,6 +250,15 @@ fn member<M: Mode>() {
     step::<Member<M>>(None);
 }
 
+/// The files of a member open any flash, and perform any output in any state.
+fn files() {
+    black_box(Files::open(AnyFlash, any::<core::ops::Range<u32>>()).ok());
+    let it: &mut Files<AnyFlash> = any();
+    black_box(it.contents(any()).ok());
+    black_box(it.read(any()).ok());
+    black_box((it.perform(any()).is_ok(), it.done()));
+}
+
 /// Every other type that implements [`Machine`]. `.ci/steps` counts them in the source.
 fn machines() {
     step::<Raft>(Raft::new(any()).ok());
@@ -283,6 +292,7 @@ fn main() -> ! {
     static mut BYTES: Bytes = List::new();
     replica(REPLICA, OUTPUTS, BYTES);
     machines();
+    files();
     loop {
         core::hint::spin_loop();
     }
