@@ -5,6 +5,8 @@ use quorate::time::{self, Now, Wall};
 
 /// A slower answer is ignored. So the clock is off by at most half of this, and by its drift until the next answer.
 const ROUND_TRIP: Duration = Duration::from_millis(100);
+/// A busy board reads answers too late, and more of them would make it busier.
+const RETRY: Duration = Duration::from_secs(1);
 const REFRESH: Duration = Duration::from_secs(60);
 
 pub struct Clock {
@@ -26,7 +28,7 @@ impl Clock {
     /// The time for a question, if one is due.
     pub fn ask(&mut self) -> Option<u64> {
         let now = Some(Instant::now()).filter(|it| *it >= self.asks_at)?;
-        self.asks_at = now + ROUND_TRIP;
+        self.asks_at = now + RETRY;
         Some(now.as_micros())
     }
 

@@ -1,8 +1,13 @@
 //! Ed25519 and SHA-256. The client uses the same file.
 
+use core::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use ed25519_zebra::{Signature, SigningKey, VerificationKey, VerificationKeyBytes};
 use quorate::member::{Keys, PublicKey};
 use sha2::{Digest, Sha256};
+
+/// The signatures that were made and checked since the start. The emulation charges time for them.
+pub static SIGNED: AtomicU32 = AtomicU32::new(0);
+pub static CHECKED: AtomicU32 = AtomicU32::new(0);
 
 pub struct Ed25519(SigningKey);
 
@@ -30,10 +35,12 @@ impl Keys for Ed25519 {
     }
 
     fn sign(&self, hash: &[u8; 32]) -> [u8; 64] {
+        SIGNED.fetch_add(1, Relaxed);
         self.0.sign(hash).into()
     }
 
     fn verify(&self, key: &PublicKey, hash: &[u8; 32], proof: &[u8; 64]) -> bool {
+        CHECKED.fetch_add(1, Relaxed);
         VerificationKey::try_from(*key)
             .and_then(|it| it.verify(&Signature::from(*proof), hash))
             .is_ok()

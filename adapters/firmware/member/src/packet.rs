@@ -39,6 +39,8 @@ pub enum Kind {
     Asleep {
         frames: u32,
         until: u64,
+        /// Since the start: signatures checked and made, pages erased, and bytes written.
+        work: [u32; 4],
     },
 }
 
@@ -65,7 +67,7 @@ pub struct Report {
 
 quorate::impl_codec!(enum Kind {
     0 => Frame, 1 => Request, 2 => Answer, 3 => NeedTime(asked), 4 => Time(asked, wall), 5 => NeedReport(number), 6 => Report(number, it),
-    7 => Pulse(micros), 8 => Asleep { frames, until },
+    7 => Pulse(micros), 8 => Asleep { frames, until, work },
 });
 quorate::impl_codec!(struct Report {
     is_running, has_lost_files, is_degraded, leader, primary, liars, parts, pressure, written, erased, statics, stack, program

@@ -16,6 +16,8 @@ pub const ENGINEER: ClientId = ClientId::new(1);
 /// The most bytes of a member's frame, and the bytes of flash for its files.
 pub const FRAME: usize = 512;
 pub const REGION: usize = 256 << 10;
+/// The election timeout: 200 times as long as the check of a signature.
+pub const TIMEOUT: Span = Span::secs(5);
 
 /// The limits of `.cargo/config.toml` that a client must share.
 pub const LIMITS: Limits = Limits {
@@ -35,7 +37,7 @@ fn config(node: impl Fn(Node, u8) -> Node) -> Config {
     )
     .with_limits(LIMITS)
     .with_frame_size(FRAME)
-    .with_election_timeout(Span::secs(1))
+    .with_election_timeout(TIMEOUT)
 }
 
 pub fn raft_config() -> Config {
@@ -44,7 +46,7 @@ pub fn raft_config() -> Config {
 
 pub fn hybrid_config() -> Config {
     let mut degraded = degraded::Config::new();
-    (degraded.after, degraded.longest) = (Span::secs(3), Span::secs(3_600));
+    (degraded.after, degraded.longest) = (TIMEOUT.times(3), Span::secs(3_600));
     config(|node, address| node.with_key(Ed25519::of(address).public()))
         .with_client(ENGINEER, Ed25519::of(STATION).public())
         .with_degraded(degraded)

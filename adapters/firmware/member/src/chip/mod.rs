@@ -6,6 +6,7 @@ pub mod ethernet;
 mod register;
 mod timer;
 
+use crate::keys::{CHECKED, SIGNED};
 use crate::packet::{Kind, Packet, STATION};
 use crate::plant::REGION;
 use core::sync::atomic::Ordering::Relaxed;
@@ -77,8 +78,13 @@ pub fn run(spawn: impl FnOnce(SendSpawner, Identity)) -> ! {
     spawn(EXECUTOR.start(Tasks), Identity { address: address as u8, random });
     loop {
         cortex_m::interrupt::free(|_| {
-            let kind =
-                Kind::Asleep { frames: ethernet::RECEIVED.load(Relaxed), until: timer::wake() };
+            let work =
+                [&CHECKED, &SIGNED, &flash::ERASED, &flash::WRITTEN].map(|it| it.load(Relaxed));
+            let kind = Kind::Asleep {
+                frames: ethernet::RECEIVED.load(Relaxed),
+                until: timer::wake(),
+                work,
+            };
             ethernet::send(&Packet { to: STATION, from: address as u8, kind, bytes: &[] });
             cortex_m::asm::wfi();
         });

@@ -1,4 +1,4 @@
-//! The driver of `embassy-time`. The switch is the crystal of all emulated boards, and lets time pass only while they sleep.
+//! The driver of `embassy-time`. The switch is the crystal of all emulated boards, and charges them a modelled time for their work.
 //!
 //! QEMU's own timers go on while an emulator waits for a processor. On a busy computer, a board would then miss every timeout.
 

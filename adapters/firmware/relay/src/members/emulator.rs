@@ -8,8 +8,10 @@ use std::os::{fd::OwnedFd, unix::net::UnixStream};
 use std::process::{Child, Command};
 use std::{path::Path, time::Duration};
 
-/// So many frames fit into the queue of the Ethernet controller.
-const BURST: usize = 16;
+/// So many frames fit into the queue of the Ethernet controller. It drops the others.
+const QUEUE: usize = 30;
+/// The microseconds that a real chip may need to check a signature, make one, erase a page, and write a byte.
+const COSTS: [u64; 4] = [25_000, 15_000, 85_000, 10];
 /// The only limit in real time: a board that sends nothing for so long, and does not sleep, hangs.
 const HANGS: Duration = Duration::from_secs(300);
 
@@ -24,6 +26,15 @@ pub struct Emulator {
     delivered: u32,
     /// None while it works.
     sleeps_until: Option<u64>,
+    /// What its work has cost so far, when a real chip would have ended it, and the frames that leave then.
+    spent: u64,
+    busy_until: u64,
+    sent: Vec<Vec<u8>>,
+}
+
+fn frame_of(packet: &Packet<'_>) -> Option<Frame> {
+    let mut frame = Frame::new();
+    packet.encode(&mut frame).ok().map(|()| frame)
 }
 
 impl Emulator {
@@ -49,37 +60,49 @@ impl Emulator {
             .spawn()
             .map_err(|why| format!("qemu-system-arm does not start: {why}"))?;
         let (cable, waiting) = (BufReader::new(port), VecDeque::new());
-        Ok(Self { process, cable, address, began, waiting, delivered: 0, sleeps_until: None })
+        let (delivered, sleeps_until, spent, busy_until, sent) = Default::default();
+        Ok(Self {
+            process,
+            cable,
+            address,
+            began,
+            waiting,
+            delivered,
+            sleeps_until,
+            spent,
+            busy_until,
+            sent,
+        })
     }
 
     pub fn queue(&mut self, packet: &Packet<'_>) {
-        let mut frame = Frame::new();
-        self.waiting.extend(packet.encode(&mut frame).map(|()| frame));
+        self.waiting.extend(frame_of(packet));
+        self.waiting.truncate(QUEUE);
     }
 
     /// When it has something to do.
     pub fn due(&self) -> u64 {
-        self.sleeps_until.filter(|_| self.waiting.is_empty()).unwrap_or(0)
+        let is_idle = self.waiting.is_empty() && self.sent.is_empty();
+        self.sleeps_until.filter(|_| is_idle).unwrap_or(0).max(self.busy_until)
     }
 
-    /// Gives it the time and its frames, if it is due and has finished its start.
+    /// Gives it the time and its next frame, if it is due and has finished its start.
     pub fn wake(&mut self, now: u64) -> Result {
-        if self.due() > now || self.sleeps_until.take().is_none() {
+        if self.due() > now || !self.sent.is_empty() || self.sleeps_until.take().is_none() {
             return Ok(());
         }
         let kind = Kind::Pulse(now - self.began);
-        self.queue(&Packet { to: self.address, from: STATION, kind, bytes: &[] });
-        self.waiting.rotate_right(1);
+        let pulse = frame_of(&Packet { to: self.address, from: STATION, kind, bytes: &[] });
         let mut bytes = Vec::new();
-        for frame in self.waiting.drain(..self.waiting.len().min(BURST)) {
+        for frame in pulse.into_iter().chain(self.waiting.pop_front()) {
             bytes.extend((frame.len() as u32).to_be_bytes().iter().chain(frame.iter()));
             self.delivered += 1;
         }
         Ok(self.cable.get_ref().write_all(&bytes)?)
     }
 
-    /// Collects its frames until it sleeps. Returns whether it still has power.
-    pub fn listen(&mut self, frames: &mut Vec<Vec<u8>>) -> Result<bool> {
+    /// Waits until it sleeps, and collects the frames of work that has ended by now. Returns whether it still has power.
+    pub fn listen(&mut self, now: u64, frames: &mut Vec<Vec<u8>>) -> Result<bool> {
         let board = self.address;
         while self.sleeps_until.is_none() {
             let frame = match self.read() {
@@ -89,18 +112,26 @@ impl Emulator {
                 }
                 // It ends with success only if its power fails.
                 Err(_) => {
+                    frames.append(&mut self.sent);
                     return check(self.process.wait()?.success(), format!("board {board} runs"))
                         .map(|()| false);
                 }
             };
             match Packet::decode(&frame).filter(|it| it.from == board).map(|it| it.kind) {
-                Some(Kind::Asleep { frames, until }) => {
+                Some(Kind::Asleep { frames, until, work }) => {
+                    let spent =
+                        work.iter().zip(COSTS).map(|(it, cost)| u64::from(*it) * cost).sum();
+                    self.busy_until = self.busy_until.max(now) + spent - self.spent;
+                    self.spent = spent;
                     self.sleeps_until =
                         (frames == self.delivered).then(|| until.saturating_add(self.began));
                 }
-                Some(_) => frames.push(frame),
+                Some(_) => self.sent.push(frame),
                 None => Err(format!("board {board} sends what no board should"))?,
             }
+        }
+        if self.busy_until <= now {
+            frames.append(&mut self.sent);
         }
         Ok(true)
     }

@@ -136,7 +136,7 @@ impl Group {
 
     /// After the last command, a primary still ends its turn, which lasts for 120 election timeouts. A longer time follows here.
     fn idle(&mut self) -> Result {
-        let seconds = 130;
+        let seconds = plant::TIMEOUT.times(130).as_micros() / SECOND;
         let mut counts = || -> Result<Vec<_>> {
             self.switch.pass(seconds * SECOND)?;
             Ok(self.agree()?.iter().map(|it| (it.written, it.erased)).collect())

@@ -1,6 +1,6 @@
 //! The Ethernet switch between the boards, and the workstation on it.
 //!
-//! It keeps the time of all, which passes only while all boards sleep. So a busy computer makes a run longer, and causes no timeout.
+//! It keeps the time of all, in which a board's work takes as long as a model says. So a busy computer makes a run longer, and causes no timeout.
 
 use crate::packet::{Kind, Packet, Report, STATION};
 use crate::plant::{BOARDS, Command, Plant, REGION};
@@ -89,7 +89,7 @@ impl Switch {
         let (mut frames, mut answers) = (Vec::new(), Vec::new());
         for board in 0..BOARDS {
             if let Some(it) = self.boards.get_mut(&board)
-                && !it.listen(&mut frames)?
+                && !it.listen(self.now, &mut frames)?
             {
                 self.switch_off(board);
             }
@@ -136,6 +136,11 @@ impl Switch {
             self.reports.clear();
             (0..BOARDS).for_each(|it| self.send(it, Kind::NeedReport(self.question), &[]));
             self.pass(SECOND / 5)?;
+            // A busy board answers late, or has dropped the question.
+            let again = end.min(self.now + 2 * SECOND);
+            while self.now < again && self.reports.len() < self.boards.len() {
+                self.turn(again)?;
+            }
             let all: Option<Vec<_>> =
                 self.boards.keys().map(|it| self.reports.get(it).copied()).collect();
             if let Some(all) = all.filter(|it| holds(it)) {
