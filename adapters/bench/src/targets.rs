@@ -133,7 +133,7 @@ fn one_at_a_time(bench: &mut Bench) -> Rows {
     let raft = theirs("raft-rs 0.7.0", "raft-rs plain-wire 3 1 1", 16_384, 43_707.0);
     let best = theirs("raft-rs, its best", "raft-rs multi-wire 3 1 1", 16_384, 43_704.0);
     let omni = theirs("omnipaxos 0.2.4, no wire", "omnipaxos 3 1 1", 32_768, 8_825.0);
-    let open = theirs("openraft 0.10.2, no wire", "openraft 3 1", 4_096, 87_691.0);
+    let open = theirs("openraft 0.10.2, no wire", "openraft 3 1", 4_096, 219_205.0);
     let core = ("ours core 3 1 1", PERIOD);
     let raft_core = theirs("raft-rs 0.7.0", "raft-rs plain 3 1 1", 16_384, 24_820.0);
     let core_row =
@@ -187,7 +187,7 @@ fn in_batches(bench: &mut Bench) -> Rows {
     let best = theirs("raft-rs, its best", "raft-rs multi-wire 3 64 16", 32_768, 6_877.0);
     let raft = theirs("raft-rs 0.7.0", "raft-rs plain-wire 3 64 16", 32_768, 27_000.0);
     let omni = theirs("omnipaxos 0.2.4, no wire", "omnipaxos 3 64 16", 65_536, 3_112.0);
-    let open = theirs("openraft 0.10.2, no wire", "openraft 3 64", 16_384, 9_017.0);
+    let open = theirs("openraft 0.10.2, no wire", "openraft 3 64", 16_384, 10_127.0);
     let core = ("ours core 3 64 16", 4 * PERIOD);
     let raft_core = theirs("raft-rs, its best", "raft-rs multi 3 64 16", 32_768, 2_755.0);
     let sailing = Some(recorded("sailing 95e417f, d64", 3_522.0));

@@ -292,5 +292,7 @@ async fn group(count: u64) -> (Router, Vec<Raft<Types, Counter>>, Vec<Arc<Atomic
     nodes[0].initialize(members).await.expect("is new");
     let patience = Some(Duration::from_secs(20));
     nodes[0].wait(patience).current_leader(0, "elected").await.expect("is elected");
+    // A leader refuses commands until a quorum has answered it.
+    nodes[0].wait(None).applied_index_at_least(Some(1), "commits").await.expect("commits");
     (router, nodes, counts)
 }
