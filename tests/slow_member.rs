@@ -25,6 +25,8 @@ const CLIENT: usize = 4;
 thread_local! {
     /// The time of whoever takes a step.
     static CLOCK: Cell<u64> = const { Cell::new(0) };
+    /// Further microseconds for each check.
+    static FOR_CHECK: Cell<u64> = const { Cell::new(0) };
     static CHECKS: Cell<u32> = const { Cell::new(0) };
 }
 
@@ -59,6 +61,7 @@ impl Keys for Slow {
     fn verify(&self, key: &[u8; 32], hash: &[u8; 32], proof: &Self::Proof) -> bool {
         spend(CHECK);
         CHECKS.set(CHECKS.get() + 1);
+        spend(FOR_CHECK.get());
         *proof == [*key, *hash]
     }
 }
@@ -111,8 +114,8 @@ impl Group {
             .with_frame_size(512)
             .with_election_timeout(timeout)
             .with_client(id, [9; 32]);
-        let client = Client::new(&config, 0).unwrap().with_timeout(Span::secs(60));
-        let (client, rng) = (client.with_keys(id, Slow(9)).unwrap(), Rng::new(0));
+        let client = Client::new(&config, 1).unwrap().with_timeout(Span::secs(60));
+        let (client, rng) = (client.with_keys(id, Slow(9)).unwrap(), Rng::new(1));
         let (members, files, outcome, queues, busy_until, cut, micros) = Default::default();
         Self {
             config,
@@ -280,5 +283,15 @@ fn a_view_change_takes_few_checks() {
         // A new-view message has at least 13 signatures, once there is a checkpoint.
         let most = run(Span::secs(2), 0).most_checks;
         assert!(most < 13, "one step has checked {most} signatures");
+    });
+}
+
+/// So many leaders fail here that a follower's epoch has no room at the cut, and its Raft gets no ticks.
+#[test]
+#[ignore = "needs the limits with which `adapters/firmware/traces` runs it"]
+fn overloaded_members_notice_a_cut() {
+    on_a_large_stack(|| {
+        FOR_CHECK.set(25_000);
+        run(Span::secs(1), 0);
     });
 }
