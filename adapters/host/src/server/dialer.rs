@@ -175,8 +175,8 @@ struct Link {
     failure: Option<Failure>,
     waiting: Vec<Bytes>,
     waiting_bytes: usize,
-    /// Whether further bulk data is dropped.
-    is_full: bool,
+    /// Since when bytes have waited for the socket, and whether further bulk data is dropped.
+    stuck: Option<(Instant, bool)>,
     /// How long an attempt to connect usually has.
     to_connect: Span,
     /// Whether the usual times have sufficed. Then timeouts suggest a cut, whose end short attempts notice sooner.
@@ -233,7 +233,12 @@ impl Links {
 
     /// Whether bulk data for this link would be dropped.
     pub(super) fn is_full(&self, id: LinkId) -> bool {
-        self.all.get(&id).is_none_or(|it| it.is_full || !matches!(it.state, State::Open(..)))
+        let open = self.all.get(&id).filter(|it| matches!(it.state, State::Open(..)));
+        open.is_none_or(|it| matches!(it.stuck, Some((_, true))))
+    }
+
+    pub(super) fn stuck_since(&self, id: LinkId) -> Option<Instant> {
+        Some(self.all.get(&id)?.stuck?.0)
     }
 
     /// How long a step of this link may take now.
@@ -278,7 +283,7 @@ impl Io {
             failure: None,
             waiting: Vec::new(),
             waiting_bytes: 0,
-            is_full: false,
+            stuck: None,
             to_connect: PATIENCE,
             is_near: false,
         };
@@ -456,7 +461,7 @@ impl Io {
         let Some(pause) = self.links.all.get(&id).map(|it| it.target.pause) else { return };
         let until = self.after(pause);
         let Some(link) = self.links.all.get_mut(&id) else { return };
-        (link.waiting, link.waiting_bytes, link.is_full) = (Vec::new(), 0, false);
+        (link.waiting, link.waiting_bytes, link.stuck) = (Vec::new(), 0, None);
         let now = self.now.mono;
         link.to_connect = PATIENCE;
         link.failing = Some((link.failing.map_or(now, |it| it.0), now));
@@ -495,10 +500,10 @@ impl Io {
         let (attempt, stage, is_plain) = match (&mut link.state, &report) {
             (State::Open(_, until), &Report::Stuck { has_advanced, is_full }) => {
                 *until = until.filter(|_| !has_advanced).or(Some(self.now.mono.after(PATIENCE)));
-                return link.is_full = is_full;
+                return link.stuck = Some((link.stuck.map_or(self.now.mono, |it| it.0), is_full));
             }
             (State::Open(_, until), Report::Drained) => {
-                return (*until, link.is_full) = (None, false);
+                return (*until, link.stuck) = (None, None);
             }
             // The other node sends nothing after the handshake.
             (State::Open(..), _) => {

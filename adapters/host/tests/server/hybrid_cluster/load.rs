@@ -101,7 +101,7 @@ fn few_groups_hold_an_election_at_a_time() {
     for _ in 0..400 {
         rig.world.pass(10);
         let all = orphans.iter().filter_map(|it| rig.world[1].server.raft_in(group(*it)));
-        let asks = |it: &&Raft| it.role().ends_with("candidate");
+        let asks = |it: &&Raft| ["canvasser", "candidate"].contains(&it.role());
         most = most
             .max(all.filter(asks).filter(|it| it.deadline() > Some(rig.world.now().mono)).count());
     }
