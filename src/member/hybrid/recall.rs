@@ -99,12 +99,12 @@ mod tests {
         let change = ViewChange { view: View::new(1), stable, claims: List::first_of([claim(2)]) };
         let proof = Certificate { signatures: List::first_of([7]) };
         let mut vault = Vault::new(&CONFIG);
-        vault.keep_view_change(&Shared::new(Checked::attest(SignedViewChange {
+        let _ = vault.keep_view_change(&Shared::new(Checked::attest(SignedViewChange {
             change: Signed { from, what: change.clone(), signature: 7 },
             proofs: Proofs { stable: proof.clone(), claims: List::first_of([proof]) },
         })));
         for what in [Message::Vote(claim(3).vote()), Message::Checkpoint(at(3))] {
-            vault.keep(&Checked::attest(Signed { from, what, signature: 7 }));
+            let _ = vault.keep(&Checked::attest(Signed { from, what, signature: 7 }));
         }
         let later = ViewChange { view: View::new(2), ..change.clone() };
         let vote = |it, phase| Statement::Vote(Vote { phase, ..claim(it).vote() });
