@@ -23,7 +23,7 @@ const QUEUE: usize = 30;
 const CLIENT: usize = 4;
 
 thread_local! {
-    /// The time of whoever takes a step.
+    /// The time of the member or client that takes a step.
     static CLOCK: Cell<u64> = const { Cell::new(0) };
     /// Further microseconds for each check.
     static FOR_CHECK: Cell<u64> = const { Cell::new(0) };

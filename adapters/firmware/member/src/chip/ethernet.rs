@@ -26,7 +26,7 @@ pub(super) static RECEIVED: AtomicU32 = AtomicU32::new(0);
 pub(super) fn start() {
     write(IRQ_CFG, 0x111); // On, and high while it is active.
     write(INT_EN, HAS_ARRIVED);
-    write(TX_CFG, 0b110); // On, although nobody reads the status of sent frames.
+    write(TX_CFG, 0b110); // On, although the driver reads no status of sent frames.
     write(MAC_CSR_DATA, 1 << 18 | 0b1100); // Sends, and receives whatever the switch delivers.
     write(MAC_CSR_CMD, 1 << 31 | 1);
 }
