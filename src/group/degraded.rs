@@ -221,6 +221,7 @@ impl<S: Mergeable> Machine for Degraded<S> {
         out: &mut X,
     ) -> Result<(), Refused> {
         check_outbox(out, self.max_outputs())?;
+        let present = present.at(now.mono);
         self.follow_quorum(now.mono, &present);
         match happened {
             Happened::Nothing => {}

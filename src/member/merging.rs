@@ -204,13 +204,7 @@ impl<M: Mode<State: Mergeable>> Merging<M> {
         else {
             return Err(Refused::NeedsQuorum);
         };
-        let mut present = Present::of(inner.replica()).with_state(&inner.replica().state().inner);
-        // An epoch without room gives Raft no ticks (C6), so Raft would never give up a leader that is cut off.
-        let raft = inner.replica().raft();
-        let since = raft.last_heard().or(raft.deadline());
-        if since.is_some_and(|at| now.mono.since(at) > raft.config().election_timeout.times(3)) {
-            (present.leader, present.leads) = (None, false);
-        }
+        let present = Present::of(inner.replica()).with_state(&inner.replica().state().inner);
         degraded.step(
             now,
             degraded::Input { present, happened },

@@ -86,6 +86,16 @@ impl Raft {
         self.liars = Liars::Some { contradicted: false, holds_more: false };
     }
 
+    /// From when on the leader counts as lost, unless it is heard again. An epoch without room gives Raft no ticks (C6), so Raft itself would
+    /// never give up a leader that is cut off.
+    #[inline]
+    pub(crate) fn leader_expires_at(&self) -> Option<Instant> {
+        if !self.has_liars() || self.is_quiesced() {
+            return None;
+        }
+        Some(self.last_heard()?.after(self.config.election_timeout.times(3)))
+    }
+
     pub(crate) const fn has_liars(&self) -> bool {
         matches!(self.liars, Liars::Some { .. })
     }

@@ -6,7 +6,7 @@ use crate::mergeable::Mergeable;
 use crate::reconcile::{self, Message};
 use crate::replica::Replica;
 use crate::state_machine::StateMachine;
-use crate::time::Span;
+use crate::time::{Instant, Span};
 
 /// When a member is degraded, and for how long it takes changes.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -58,6 +58,7 @@ pub struct Present<'a, S> {
     /// Whether this member leads, and has applied an entry of its own term. Only then does its state contain everything that
     /// was committed before.
     pub leads: bool,
+    leader_expires_at: Option<Instant>,
 }
 
 impl<S> Clone for Present<'_, S> {
@@ -77,7 +78,8 @@ impl<'a, S: StateMachine> Present<'a, S> {
         let others = raft.configuration().members().without(me);
         let EntryId { term, index: applied } = replica.applied().entry;
         let leads = raft.leads() && term == raft.term();
-        Self { state: replica.state(), applied, me, others, leader, leads }
+        let leader_expires_at = raft.leader_expires_at();
+        Self { state: replica.state(), applied, me, others, leader, leads, leader_expires_at }
     }
 }
 
@@ -85,8 +87,16 @@ impl<S> Present<'_, S> {
     /// The same, for a replica whose state wraps the one that merges.
     #[must_use]
     pub const fn with_state<T>(self, state: &T) -> Present<'_, T> {
-        let Self { applied, me, others, leader, leads, .. } = self;
-        Present { state, applied, me, others, leader, leads }
+        let Self { applied, me, others, leader, leads, leader_expires_at, .. } = self;
+        Present { state, applied, me, others, leader, leads, leader_expires_at }
+    }
+
+    /// The same without a leader that has been silent for too long.
+    pub(super) fn at(self, now: Instant) -> Self {
+        match self.leader_expires_at {
+            Some(at) if now > at => Self { leader: None, leads: false, ..self },
+            _ => self,
+        }
     }
 }
 

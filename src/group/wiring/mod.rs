@@ -156,3 +156,10 @@ impl Wiring {
 pub fn excuse_delay<S: StateMachine, H>(group: &mut super::Group<S, H>, now: crate::time::Now) {
     group.replica.excuse_delay(now);
 }
+
+/// Whether a member knows no leader, or one that has been silent for too long.
+#[inline]
+#[must_use]
+pub fn lacks_leader(raft: &crate::raft::Raft, now: crate::time::Instant) -> bool {
+    raft.leader().is_none() || raft.leader_expires_at().is_some_and(|at| now > at)
+}

@@ -9,6 +9,7 @@ use crate::storage::divergence::Divergence;
 use crate::storage::unmerged::Changes;
 use crate::wire::degraded::{accepts, answered};
 use crate::wire::protocol::{Ask, ReplyBody, Request};
+use quorate::__private::wiring::lacks_leader;
 use quorate::codec::{Codec, decode_all};
 use quorate::crdt::Actor;
 use quorate::crdt::Document;
@@ -383,7 +384,7 @@ impl<S: Service + Mergeable> Merging<S> for Merger<S> {
     ) -> Option<Request<S::Command, S::Query>> {
         let is_meant =
             accepts(request.number) && matches!(request.ask, Ask::Submit(_) | Ask::Query(_));
-        if is_meant && !self.degraded.is_degraded() && replica.raft.leader().is_none() {
+        if is_meant && !self.degraded.is_degraded() && lacks_leader(replica.raft, now.mono) {
             // Otherwise the driver could answer first, from a state without this node's changes.
             let _ = self.feed(replica, now, Happened::Nothing);
         }

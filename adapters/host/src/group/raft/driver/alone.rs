@@ -9,6 +9,7 @@ use crate::service::Service;
 use crate::storage::store::{self, Task};
 use crate::wire::degraded::{accepts, age_in, answered};
 use crate::wire::protocol::Request;
+use quorate::__private::wiring::lacks_leader;
 use quorate::id::{EntryId, Index};
 use quorate::replica::Input;
 use quorate::time::{Instant, Now, Span};
@@ -68,7 +69,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     pub(super) fn is_alone(&self, now: Now) -> bool {
         let after = || self.core.degraded_after().unwrap_or(self.alone.after);
         self.alone.lost_at.is_some_and(|at| now.mono.since(at) >= after())
-            && self.core.replica().raft().leader().is_none()
+            && lacks_leader(self.core.replica().raft(), now.mono)
     }
 
     /// Before a turn: without a quorum, returns to the state from before the restart.
@@ -92,7 +93,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     pub(super) fn follow_quorum(&mut self, now: Instant, io: &mut impl Io) {
         let (replica, alone) = (self.core.replica(), &mut self.alone);
         alone.age.follow(now, replica);
-        alone.lost_at = replica.raft().leader().is_none().then(|| alone.lost_at.unwrap_or(now));
+        alone.lost_at = lacks_leader(replica.raft(), now).then(|| alone.lost_at.unwrap_or(now));
         let applied = replica.applied().entry;
         if !alone.saves || applied.index <= alone.saved.0.index {
             return;
