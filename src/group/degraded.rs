@@ -85,6 +85,8 @@ type Held = Map<Slot, (u64, List<u8, DOCUMENT>), { MOST.members }>;
 pub struct Degraded<S: Mergeable> {
     config: Config,
     me: Actor,
+    /// When the leader counts as lost. The replica may take no step until then.
+    leader_expires_at: Option<Instant>,
     /// Since when the group has no quorum.
     lost_at: Option<Instant>,
     /// Whether that is long enough, and whether this member takes changes.
@@ -117,6 +119,7 @@ impl<S: Mergeable> Degraded<S> {
         Self {
             config,
             me,
+            leader_expires_at: None,
             lost_at: None,
             is_lost: false,
             is_on: false,
@@ -242,7 +245,8 @@ impl<S: Mergeable> Machine for Degraded<S> {
         let copied = self.copy.as_ref().and_then(|_| self.exchange.deadline());
         let copied = if self.leads { self.merger.deadline() } else { copied };
         let lost_at = self.lost_at.filter(|_| !self.is_lost);
-        copied.into_iter().chain(lost_at.map(|at| at.after(self.config.after))).min()
+        let next = lost_at.map(|at| at.after(self.config.after)).or(self.leader_expires_at);
+        copied.into_iter().chain(next).min()
     }
 
     fn max_outputs(&self) -> usize {
@@ -253,6 +257,7 @@ impl<S: Mergeable> Machine for Degraded<S> {
 impl<S: Mergeable> Degraded<S> {
     /// Records whether the group has a quorum.
     fn follow_quorum(&mut self, now: Instant, present: &Present<'_, S>) {
+        self.leader_expires_at = present.leader_expires_at;
         self.lost_at = match present.leader {
             Some(_) => None,
             None => self.lost_at.or(Some(now)),

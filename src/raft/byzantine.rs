@@ -93,7 +93,9 @@ impl Raft {
         if !self.has_liars() || self.is_quiesced() {
             return None;
         }
-        Some(self.last_heard()?.after(self.config.election_timeout.times(3)))
+        // A follower that has just woken has heard nothing for long, and has renewed its promise.
+        let timeout = self.config.election_timeout;
+        Some(self.last_heard()?.after(timeout).max(self.promised_until).after(timeout.times(2)))
     }
 
     pub(crate) const fn has_liars(&self) -> bool {

@@ -58,7 +58,7 @@ pub struct Present<'a, S> {
     /// Whether this member leads, and has applied an entry of its own term. Only then does its state contain everything that
     /// was committed before.
     pub leads: bool,
-    leader_expires_at: Option<Instant>,
+    pub(super) leader_expires_at: Option<Instant>,
 }
 
 impl<S> Clone for Present<'_, S> {
@@ -94,7 +94,9 @@ impl<S> Present<'_, S> {
     /// The same without a leader that has been silent for too long.
     pub(super) fn at(self, now: Instant) -> Self {
         match self.leader_expires_at {
-            Some(at) if now > at => Self { leader: None, leads: false, ..self },
+            Some(at) if now >= at => {
+                Self { leader: None, leads: false, leader_expires_at: None, ..self }
+            }
             _ => self,
         }
     }

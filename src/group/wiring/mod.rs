@@ -161,5 +161,5 @@ pub fn excuse_delay<S: StateMachine, H>(group: &mut super::Group<S, H>, now: cra
 #[inline]
 #[must_use]
 pub fn lacks_leader(raft: &crate::raft::Raft, now: crate::time::Instant) -> bool {
-    raft.leader().is_none() || raft.leader_expires_at().is_some_and(|at| now > at)
+    raft.leader().is_none() || raft.leader_expires_at().is_some_and(|at| now >= at)
 }

@@ -5,6 +5,7 @@ mod batches;
 mod clients;
 mod clocks;
 mod council_sessions;
+mod degraded;
 mod doubt;
 mod doubt_races;
 mod early_reports;
