@@ -36,18 +36,30 @@ load() { # load KIND: writes, reads and critical commands side by side, in rando
     wait
 }
 
-for kind in ${KINDS:-raft council hybrid cluster liars}; do
-    nodes=(1 2 3 4); [ $kind != council ] || nodes=(0 1 2 3)
+# All kinds run side by side, because they wait most of the time.
+kinds=${KINDS:-raft council hybrid cluster liars} loading=()
+nodes_of() { nodes=(1 2 3 4); [ "$1" != council ] || nodes=(0 1 2 3); }
+for kind in $kinds; do
+    nodes_of $kind
     files $kind "${nodes[@]}"
     for n in "${nodes[@]}"; do start $kind "$n"; done
     case $kind in cluster | liars) create $kind ;; esac
     scene "$kind has started" $kind "" "${nodes[@]}"
-    { sleep $half && load $kind; } & loading=$!
-    for ((round = 0; round < 2 * half / 5; round++)); do
+done
+for kind in $kinds; do
+    { sleep $half && load $kind; } & loading+=($!)
+done
+for ((round = 0; round < 2 * half / 5; round++)); do
+    sleep 5 & pause=$!
+    for kind in $kinds; do
+        nodes_of $kind
         for n in "${nodes[@]}"; do curl -fsS -m 20 --noproxy '*' -o "$kind/$n.$round.scraped" "http://$(at $kind $((20 + n)))/metrics"; done
-        sleep 5
     done
-    wait $loading
+    wait $pause
+done
+wait "${loading[@]}"
+for kind in $kinds; do
+    nodes_of $kind
     ! grep -hE ' (WARN|ERROR) ' $kind/*.log || fail "$kind has warned"
     ! grep . $kind/failures || fail "$kind has failed commands"
     stop $kind "${nodes[@]}"
