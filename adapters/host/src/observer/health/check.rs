@@ -3,6 +3,7 @@
 use super::{DiskProbe, Readiness, STALL};
 use crate::logging::{Level, Line};
 use crate::observer::AGAIN;
+use quorate::__private::wiring::lacks_leader;
 use quorate::id::Index;
 use quorate::raft::Raft;
 use quorate::time::{Instant, Span};
@@ -89,7 +90,7 @@ impl Health {
         let (last, durable, commit) = positions.unwrap_or_default();
         self.durable.note(now, durable.number(), durable < last);
         // A node without a leader says that instead.
-        self.lacks_leader = raft.is_some_and(|it| it.leader().is_none());
+        self.lacks_leader = raft.is_some_and(|it| lacks_leader(it, now));
         self.committed.note(now, commit.number(), !self.lacks_leader && commit < last);
         let (ordered, waiting) = council.unwrap_or_default();
         self.council.note(now, ordered.number(), waiting > 0);
