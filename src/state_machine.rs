@@ -171,7 +171,7 @@ pub trait StateMachine {
 
     /// Whether the next council must not know this client's last request, because the number has another owner there. A council asks when
     /// it ends.
-    #[doc(hidden)]
+    /// A state that wraps another one passes this call on.
     fn has_new_owner(&self, _client: ClientId) -> bool {
         false
     }
@@ -210,20 +210,20 @@ pub trait StateMachine {
     }
 
     /// The version of the application that the group has. It rises like the rules number, by a command that also raises that.
-    #[doc(hidden)]
+    /// A state that wraps another one passes this call on.
     fn group_version(&self) -> u32 {
         1
     }
 
     /// The lowest version whose programs can read this command.
-    #[doc(hidden)]
+    /// A state that wraps another one passes this call on.
     #[must_use]
     fn command_version(_: &Self::Command) -> u32 {
         1
     }
 
     /// Whether the last command has left the state unusable. Its entry then counts as not applied, and the member stops.
-    #[doc(hidden)]
+    /// A state that wraps another one passes this call on.
     #[inline]
     fn has_failed(&self) -> bool {
         false

@@ -7,6 +7,7 @@ use crate::verdict::{Failure, Verdict};
 use clap::{Args, Subcommand};
 use quorate::id::{Members, NodeId};
 use quorate::lease::Custody;
+use quorate_host::__private::OperatorExt as _;
 use quorate_host::client::hybrid_cluster::Client;
 use quorate_host::client::hybrid_cluster::operator::Operator;
 use quorate_host::client::session;

@@ -129,7 +129,8 @@ pub mod __private {
     };
     pub use crate::client::multiplex::{Multiplexer, Pending, Sharing};
     pub use crate::client::plumbing::{
-        AdminRequestExt, AskingExt, CallerExt, ProcedureExt, RouterExt, SignedRequestExt,
+        AdminRequestExt, AskingExt, CallerExt, OperatorExt, ProcedureExt, RouterExt,
+        SignedRequestExt, TrustExt,
     };
     pub use crate::client::refounding::{Exchange, Refounded, refound};
     pub use crate::client::signed::batch::Batch;

@@ -84,6 +84,8 @@ pub use quorate_host;
 pub use quorate_host::client::Metrics;
 pub use quorate_host::client::changes::{Change, Mode};
 pub use quorate_host::client::guarantee::{Guarantee, Read};
+#[doc(inline)]
+pub use quorate_host::client::hybrid_cluster::operator::Operator;
 pub use quorate_host::client::join::NotJoined;
 pub use quorate_host::client::members::NewMember;
 pub use quorate_host::client::session::Failure;

@@ -104,8 +104,14 @@ pub enum Decree<C> {
         is_batch: bool,
     },
     /// As [`RaiseRules`](Self::RaiseRules), to rules 7 or later, and also raises the version of the application.
-    #[doc(hidden)]
-    RaiseVersion { to: RulesNumber, version: u32, command: Option<C> },
+    RaiseVersion {
+        /// The new rules number.
+        to: RulesNumber,
+        /// The new version.
+        version: u32,
+        /// The command that raises both in the state.
+        command: Option<C>,
+    },
 }
 
 crate::impl_codec!(enum Decree<C> {

@@ -10,6 +10,7 @@ use crate::output::show;
 use crate::verdict::{Failure, Verdict};
 use quorate::id::GroupId;
 use quorate::lease::Custody;
+use quorate_host::__private::TrustExt as _;
 use quorate_host::__private::named;
 use quorate_host::__private::recovery::{Error, certified_cluster, load_certified, open_certified};
 use quorate_host::clock::Clock;

@@ -4,11 +4,15 @@
 
 use super::admin::AdminRequest;
 use super::group::{Procedure, Router, SignedRequest};
+use super::hybrid_cluster::{Transport, operator::Operator};
 use super::session::{Asking, Failure};
 use super::signed::Caller;
 use crate::group::council::Monitor;
 use crate::service::Service;
 use crate::service::application::{Application, Command};
+use crate::start::certified::Trust;
+use quorate::codec::Codec;
+use quorate::id::GroupId;
 use quorate::time::{Instant, Now, Span};
 use std::time::Duration;
 
@@ -91,5 +95,26 @@ pub trait CallerExt {
 impl CallerExt for Caller {
     fn checking(self, is_of_application: bool) -> Self {
         Self::checking(self, is_of_application)
+    }
+}
+
+pub trait OperatorExt {
+    fn has_readdressed(&self) -> bool;
+}
+
+impl<S: Service<Command: Codec>, T: Transport<S>> OperatorExt for Operator<'_, S, T> {
+    fn has_readdressed(&self) -> bool {
+        Self::has_readdressed(self)
+    }
+}
+
+pub trait TrustExt {
+    #[must_use]
+    fn accept_missing(self, groups: impl IntoIterator<Item = GroupId>) -> Self;
+}
+
+impl TrustExt for Trust {
+    fn accept_missing(self, groups: impl IntoIterator<Item = GroupId>) -> Self {
+        Self::accept_missing(self, groups)
     }
 }

@@ -109,7 +109,7 @@ impl Trust {
 
     /// Lets the restore of a cluster begin these groups empty, and load no backup of them. Every founder must name the same.
     #[must_use]
-    pub fn accept_missing(self, groups: impl IntoIterator<Item = GroupId>) -> Self {
+    pub(crate) fn accept_missing(self, groups: impl IntoIterator<Item = GroupId>) -> Self {
         Self { missing: groups.into_iter().collect(), ..self }
     }
 

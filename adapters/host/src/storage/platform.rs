@@ -86,7 +86,6 @@ pub trait Platform: Clone + Send + Sync + 'static {
 
     /// A number that differs for each boot of the computer, and the wall clock less the uptime. Without them a node does not notice
     /// that its wall clock was set while it was down.
-    #[doc(hidden)]
     fn boot(&self) -> Option<(u64, Wall)> {
         None
     }

@@ -7,6 +7,7 @@ use quorate::client::broadcast;
 use quorate::id::{GroupId, NodeId};
 use quorate::lease::{self, custody};
 use quorate::time::Span;
+use quorate_host::__private::TrustExt as _;
 use quorate_host::client::backup::Download;
 use quorate_host::client::hybrid_cluster::Client;
 use quorate_host::client::hybrid_cluster::operator::Operator;

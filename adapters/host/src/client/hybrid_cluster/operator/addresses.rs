@@ -14,9 +14,7 @@ use quorate::id::{Members, NodeId};
 
 impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
     /// Whether [`add_node`](Self::add_node) has changed the addresses of a member.
-    #[doc(hidden)]
-    #[must_use]
-    pub const fn has_readdressed(&self) -> bool {
+    pub(crate) const fn has_readdressed(&self) -> bool {
         self.has_readdressed
     }
 
