@@ -10,10 +10,11 @@ cd "$(dirname "$0")/.."
 for it in valgrind qemu-system-arm etcd nats-server; do
     command -v $it >/dev/null || { echo "figures: \`$it\` is missing; the first lines of this script name its package" >&2 && exit 2; }
 done
-failed=()
+home=$(mktemp -d)
+trap 'rm -rf "$home"' EXIT
 run() {
     printf '\n== %s s: %s\n' $SECONDS "$*"
-    "$@" 2>&1 </dev/null || failed+=("exit code $?: $*")
+    "$@" 2>&1 </dev/null || echo "exit code $?: $*" >>"$home/failed"
 }
 servers=(cargo bench -q -p quorate-cli --profile release --bench servers --)
 quorate=target/release/quorate
@@ -24,13 +25,11 @@ git describe --always --dirty && rustc --version && uname -sr && etcd --version 
 echo "$(nproc) cores of$(sed -n 's/^model name.*://p' /proc/cpuinfo | head -n 1)"
 
 run cargo bench -q -p quorate-bench --features quiet
-run cargo bench -q -p quorate-bench --features quiet -- growth
 
 run "${servers[@]}"
 run "${servers[@]}" --mixed all --seconds 4
 run "${servers[@]}" --mixed jetstream:300 --seconds 2
 for load in normal:{30,300,3000} critical:300; do run "${servers[@]}" --mixed $load; done
-for millis in 100 300; do run tests/distant.py $millis "${servers[@]}" --mixed distant --seconds 10; done
 
 for clients in 64 256; do run $quorate demo --bft --clients $clients; done
 for groups in 1000 10000; do run $quorate demo --groups $groups; done
@@ -41,12 +40,19 @@ run cargo build -q "${adapters[@]}" --example on_disk
 for size in 200 2000; do run target/release/examples/on_disk --megabytes $size; done
 run cargo test -q "${adapters[@]}" --test large_table -- --ignored --nocapture
 tested scenarios how_long_a_merge_takes
+tested node how_much_a_liar
+
+# These two wait most of their time, and the figures beside them are counts.
+for millis in 100 300; do run tests/distant.py $millis "${servers[@]}" --mixed distant --seconds 10 >"$home/$millis" & done
+renice -n 19 -p $$ >/dev/null
+run cargo bench -q -p quorate-bench --features quiet -- growth
 tested application delays
 tested server an_idle_node
-tested node how_much_a_liar
 tested sizes sizes
 run cargo test -q -p quorate --test sizes --no-default-features --features heapless -- --nocapture
 run adapters/firmware/run $quorate
+wait
+cat "$home"/{100,300}
 
 printf '\n== %s s: done\n' $SECONDS
-[ ${#failed[@]} -eq 0 ] || { printf '%s\n' "${failed[@]}" && exit 1; }
+! cat "$home/failed" 2>/dev/null
