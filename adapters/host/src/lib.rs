@@ -130,7 +130,7 @@ pub mod __private {
     pub use crate::client::multiplex::{Multiplexer, Pending, Sharing};
     pub use crate::client::plumbing::{
         AdminRequestExt, AskingExt, CallerExt, OperatorExt, ProcedureExt, RouterExt,
-        SignedRequestExt, TrustExt,
+        SignedRequestExt,
     };
     pub use crate::client::refounding::{Exchange, Refounded, refound};
     pub use crate::client::signed::batch::Batch;
@@ -145,6 +145,7 @@ pub mod __private {
     pub use crate::service::application::shape::check_upgrade;
     pub use crate::service::canonical::Canonical;
     pub use crate::signing::signer::sign_under_one_root;
+    pub use crate::start::certified::plumbing::TrustExt;
     pub use crate::storage::unmerged::on_platform::merge_commands;
     pub use crate::wire::census::{CENSUS, Census, Condition, GroupHealth, Presence};
     pub use crate::wire::connect::{

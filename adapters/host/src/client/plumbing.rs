@@ -10,9 +10,7 @@ use super::signed::Caller;
 use crate::group::council::Monitor;
 use crate::service::Service;
 use crate::service::application::{Application, Command};
-use crate::start::certified::Trust;
 use quorate::codec::Codec;
-use quorate::id::GroupId;
 use quorate::time::{Instant, Now, Span};
 use std::time::Duration;
 
@@ -105,16 +103,5 @@ pub trait OperatorExt {
 impl<S: Service<Command: Codec>, T: Transport<S>> OperatorExt for Operator<'_, S, T> {
     fn has_readdressed(&self) -> bool {
         Self::has_readdressed(self)
-    }
-}
-
-pub trait TrustExt {
-    #[must_use]
-    fn accept_missing(self, groups: impl IntoIterator<Item = GroupId>) -> Self;
-}
-
-impl TrustExt for Trust {
-    fn accept_missing(self, groups: impl IntoIterator<Item = GroupId>) -> Self {
-        Self::accept_missing(self, groups)
     }
 }

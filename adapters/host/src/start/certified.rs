@@ -5,6 +5,7 @@
 //! signatures of the former group must not count in the new one.
 
 pub(crate) mod one_group;
+pub(crate) mod plumbing;
 
 use super::restored::{self, First};
 use crate::client::hybrid_cluster::plan::{Nodes, plan};
@@ -105,12 +106,6 @@ impl Trust {
         let state = replica(&file.directory, &backup, Directory::default())?.state().clone();
         let of_directory = Self::of_group(file.directory.clone());
         Ok(Self { cluster: Some((file, state, backup)), ..of_directory })
-    }
-
-    /// Lets the restore of a cluster begin these groups empty, and load no backup of them. Every founder must name the same.
-    #[must_use]
-    pub(crate) fn accept_missing(self, groups: impl IntoIterator<Item = GroupId>) -> Self {
-        Self { missing: groups.into_iter().collect(), ..self }
     }
 
     /// The groups of which a restore needs a backup, without the directory.

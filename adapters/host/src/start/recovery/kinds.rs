@@ -11,6 +11,7 @@ use crate::group::running::named;
 use crate::service::application::{Application, Hosted};
 use crate::service::database::{self, Database, OnDisk};
 use crate::start::anew::Remains;
+use crate::start::certified::plumbing::TrustExt as _;
 use crate::start::certified::{Position, Trust};
 use crate::start::cluster::LIMITS;
 use crate::storage::backup::{self, Survivor, replacing};
