@@ -24,6 +24,12 @@ tested() { run cargo test -q --workspace --test "$1" "$2" -- --include-ignored -
 git describe --always --dirty && rustc --version && uname -sr && etcd --version | head -n 1 && nats-server --version
 echo "$(nproc) cores of$(sed -n 's/^model name.*://p' /proc/cpuinfo | head -n 1)"
 
+# These two wait most of their time. Their networks reach no registry, so the build comes first.
+cargo bench -q -p quorate-cli --profile release --bench servers --no-run || exit
+for millis in 100 300; do run tests/distant.py $millis "${servers[@]}" --mixed distant --seconds 10 >"$home/$millis" & done
+wait
+cat "$home"/{100,300}
+
 run cargo bench -q -p quorate-bench --features quiet
 
 run "${servers[@]}"
@@ -42,17 +48,15 @@ run cargo test -q "${adapters[@]}" --test large_table -- --ignored --nocapture
 tested scenarios how_long_a_merge_takes
 tested node how_much_a_liar
 
-# These two wait most of their time, and the figures beside them are counts.
-for millis in 100 300; do run tests/distant.py $millis "${servers[@]}" --mixed distant --seconds 10 >"$home/$millis" & done
-renice -n 19 -p $$ >/dev/null
-run cargo bench -q -p quorate-bench --features quiet -- growth
+# These figures are counts, so they may share the processors.
+run cargo bench -q -p quorate-bench --features quiet -- growth >"$home/growth" &
 tested application delays
 tested server an_idle_node
 tested sizes sizes
 run cargo test -q -p quorate --test sizes --no-default-features --features heapless -- --nocapture
 run adapters/firmware/run $quorate
 wait
-cat "$home"/{100,300}
+cat "$home/growth"
 
 printf '\n== %s s: done\n' $SECONDS
 ! cat "$home/failed" 2>/dev/null
