@@ -3,11 +3,11 @@
 #
 #   tests/figures.sh
 #
-# It needs root, 16 GB of disk, a machine that does nothing else, and Debian's valgrind, qemu-system-arm, etcd-server, nats-server and
-# libnats-dev. A benchmark exits with 1 if it misses an aim, so the script goes on, and lists these commands at its end.
+# It needs root, 16 GB of disk, a machine that does nothing else, and Debian's valgrind, linux-perf, qemu-system-arm, etcd-server,
+# nats-server and libnats-dev. A benchmark exits with 1 if it misses an aim, so the script goes on, and lists these commands at its end.
 set -u
 cd "$(dirname "$0")/.."
-for it in valgrind qemu-system-arm etcd nats-server; do
+for it in valgrind perf qemu-system-arm etcd nats-server; do
     command -v $it >/dev/null || { echo "figures: \`$it\` is missing; the first lines of this script name its package" >&2 && exit 2; }
 done
 home=$(mktemp -d)
