@@ -85,7 +85,7 @@ type Held = Map<Slot, (u64, List<u8, DOCUMENT>), { MOST.members }>;
 pub struct Degraded<S: Mergeable> {
     config: Config,
     me: Actor,
-    /// When the leader counts as lost. The replica may take no step until then.
+    /// When the leader counts as lost. It is a deadline, because the replica might have none.
     leader_expires_at: Option<Instant>,
     /// Since when the group has no quorum.
     lost_at: Option<Instant>,
