@@ -5,7 +5,7 @@ use crate::output::{Waiting, show, show_json};
 use crate::verdict::{Failure, Verdict};
 use clap::Subcommand;
 use quorate::id::{GroupId, NodeId};
-use quorate_host::__private::{Condition, GroupHealth};
+use quorate_host::__private::{Condition, GroupHealth, force_replace};
 use quorate_host::config::cluster::REPLACEMENTS;
 use quorate_host::group::cluster::directory::{Command, Response};
 use quorate_std::ask::Asker;
@@ -131,7 +131,7 @@ fn change(nodes: &Nodes, command: Command, done: &str) -> Verdict {
 }
 
 pub(crate) fn replace(node: u64, force: bool, nodes: &Nodes) -> Verdict {
-    let command = if force { Command::ForceReplace } else { Command::Replace };
+    let command = if force { force_replace } else { Command::Replace };
     let waiting = Waiting::show("waiting for an answer");
     let response = connect(nodes)?.command(command(NodeId::new(node)))?;
     drop(waiting);

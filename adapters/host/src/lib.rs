@@ -130,7 +130,7 @@ pub mod __private {
     pub use crate::client::multiplex::{Multiplexer, Pending, Sharing};
     pub use crate::client::plumbing::{
         AdminRequestExt, AskingExt, CallerExt, OperatorExt, ProcedureExt, RouterExt,
-        SignedRequestExt,
+        SignedRequestExt, force_replace, raise_version,
     };
     pub use crate::client::refounding::{Exchange, Refounded, refound};
     pub use crate::client::signed::batch::Batch;

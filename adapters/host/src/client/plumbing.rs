@@ -1,18 +1,31 @@
-//! Methods of public types that only our own runtimes call. These traits are in `__private`, so no release freezes them.
+//! Methods and variants of public types that only our own crates use. These items are in `__private`, so no release freezes them.
 
-#![allow(missing_docs, clippy::missing_errors_doc, reason = "each calls the method of its name")]
+#![allow(missing_docs, clippy::missing_errors_doc, reason = "each calls the item of its name")]
 
 use super::admin::AdminRequest;
 use super::group::{Procedure, Router, SignedRequest};
 use super::hybrid_cluster::{Transport, operator::Operator};
 use super::session::{Asking, Failure};
 use super::signed::Caller;
+use crate::group::cluster::directory;
 use crate::group::council::Monitor;
 use crate::service::Service;
 use crate::service::application::{Application, Command};
 use quorate::codec::Codec;
+use quorate::id::NodeId;
+use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Now, Span};
 use std::time::Duration;
+
+#[must_use]
+pub const fn force_replace(node: NodeId) -> directory::Command {
+    directory::Command::ForceReplace(node)
+}
+
+#[must_use]
+pub const fn raise_version<A: Application>(rules: RulesNumber, to: u32) -> Command<A> {
+    Command::RaiseVersion(rules, to)
+}
 
 pub trait AdminRequestExt {
     fn timeout(&self) -> Duration;
@@ -87,12 +100,12 @@ impl<S: Service> AskingExt for Asking<S> {
 
 pub trait CallerExt {
     #[must_use]
-    fn checking(self, is_of_application: bool) -> Self;
+    fn checking<S: Service>(self) -> Self;
 }
 
 impl CallerExt for Caller {
-    fn checking(self, is_of_application: bool) -> Self {
-        Self::checking(self, is_of_application)
+    fn checking<S: Service>(self) -> Self {
+        Self::checking(self, S::IS_APPLICATION.0)
     }
 }
 

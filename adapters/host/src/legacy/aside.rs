@@ -6,6 +6,7 @@ use crate::group::hybrid::{GroupCore, GroupHolder};
 use crate::group::raft::driver::{Core, Errand};
 use crate::logging::Line;
 use crate::service::Service;
+use crate::service::sealed::{SEALED, Sealed};
 use crate::storage::divergence::{self, Divergence, OpenError, Outcome, Task};
 use crate::storage::platform::Os;
 use crate::wire::protocol::Request;
@@ -113,8 +114,8 @@ impl<S: Service + Mergeable, M: Core<S>> Core<S> for DegradedCore<S, M> {
         self.core.deadline()
     }
 
-    fn is_between_epochs(&self) -> bool {
-        self.core.is_between_epochs()
+    fn is_between_epochs(&self, _: Sealed) -> bool {
+        self.core.is_between_epochs(SEALED)
     }
 
     fn room_for_requests(&self) -> Option<usize> {

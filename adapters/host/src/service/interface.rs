@@ -1,5 +1,6 @@
 //! What a node needs of a state machine, beside applying commands.
 
+use super::sealed::Sealed;
 use super::vitals::{StateHash, Vitals};
 use quorate::StateMachine;
 use quorate::id::ClientId;
@@ -56,7 +57,7 @@ pub trait Service:
 
     /// Whether this is an [`Application`](super::application::Application).
     #[doc(hidden)]
-    const IS_APPLICATION: bool = false;
+    const IS_APPLICATION: Sealed<bool> = Sealed(false);
 
     /// Answers a query from the present state.
     fn answer(&self, query: &Self::Query) -> Self::Answer;
@@ -101,7 +102,7 @@ pub trait Service:
 
     /// Whether the last snapshot has failed because it could not be decoded, and not because of its size.
     #[doc(hidden)]
-    fn is_unreadable(&self) -> bool {
+    fn is_unreadable(&self, _: Sealed) -> bool {
         false
     }
 
@@ -114,14 +115,18 @@ pub trait Service:
 
     /// What a council executes for the command in the signed request with this name. `None` makes the request invalid.
     #[doc(hidden)]
-    fn as_ordered(command: Self::Command, _name: quorate::id::Digest) -> Option<Self::Command> {
+    fn as_ordered(
+        command: Self::Command,
+        _name: quorate::id::Digest,
+        _: Sealed,
+    ) -> Option<Self::Command> {
         Some(command)
     }
 
     /// What a node tells its clients about the types of an application.
     #[doc(hidden)]
     #[must_use]
-    fn interface() -> Option<std::rc::Rc<[u8]>> {
+    fn interface(_: Sealed) -> Option<std::rc::Rc<[u8]>> {
         None
     }
 
@@ -133,26 +138,26 @@ pub trait Service:
     /// The version of the application in this program.
     #[doc(hidden)]
     #[must_use]
-    fn program_version() -> u32 {
+    fn program_version(_: Sealed) -> u32 {
         1
     }
 
     /// The command that raises both the rules number and the version.
     #[doc(hidden)]
     #[must_use]
-    fn raise_version(_: RulesNumber, _: u32) -> Option<Self::Command> {
+    fn raise_version(_: RulesNumber, _: u32, _: Sealed) -> Option<Self::Command> {
         None
     }
 
     /// What the node keeps beside the state of an application in memory.
     #[doc(hidden)]
-    fn vitals(&self) -> Option<&Vitals> {
+    fn vitals(&self, _: Sealed) -> Option<&Vitals> {
         None
     }
 
     /// The hash of such a state, if members can compare it.
     #[doc(hidden)]
-    fn state_hash(&self, _budget: usize) -> Option<StateHash> {
+    fn state_hash(&self, _budget: usize, _: Sealed) -> Option<StateHash> {
         None
     }
 

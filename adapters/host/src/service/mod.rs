@@ -16,6 +16,7 @@ pub(crate) mod size;
 pub(crate) mod canonical;
 pub(crate) mod fingerprint;
 mod interface;
+pub(crate) mod sealed;
 pub(crate) mod vitals;
 
 pub use interface::Service;

@@ -23,6 +23,7 @@
 //!   member still runs a program that cannot read it.
 
 use super::Service;
+use super::sealed::SEALED;
 use quorate::StateMachine;
 use quorate::replica::Request;
 use quorate::rules::{RAISER, RulesNumber};
@@ -103,7 +104,7 @@ impl Edition {
     /// The command that raises a group to this.
     pub(crate) fn command<S: Service>(self) -> Option<S::Command> {
         if self.version > 1 {
-            S::raise_version(self.rules, self.version)
+            S::raise_version(self.rules, self.version, SEALED)
         } else {
             S::raise_rules(self.rules)
         }

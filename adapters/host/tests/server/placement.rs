@@ -276,7 +276,7 @@ fn a_replacement_that_gives_groups_up_is_refused_unless_it_is_forced() {
     let replies = world.submit_to_directory(Command::Replace(NodeId::new(lost[0])));
     let names_it = |it: &_| matches!(it, ReplyBody::Rejected(why) if why.contains("group 1 ") || why.contains("groups 1,"));
     assert!(replies.iter().any(names_it), "{replies:?}");
-    world.direct(Command::ForceReplace(NodeId::new(lost[0])));
+    world.direct(quorate_host::__private::force_replace(NodeId::new(lost[0])));
 }
 
 #[test]

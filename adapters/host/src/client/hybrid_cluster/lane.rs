@@ -141,7 +141,7 @@ impl Lane {
                     Caller::new(&council, Arc::clone(keys), client, first, Span::ZERO, seed);
                 caller.map(|it| {
                     self.caller = Some(
-                        it.of_changing_members().signing_together().checking(S::IS_APPLICATION),
+                        it.of_changing_members().signing_together().checking(S::IS_APPLICATION.0),
                     )
                 })
             }

@@ -13,6 +13,7 @@ use crate::group::{Stopped, earlier};
 use crate::logging::{Level, Line};
 use crate::service::Service;
 use crate::service::rules::{Edition, Policy};
+use crate::service::sealed::SEALED;
 use crate::service::vitals::Vitals;
 use crate::sorted::SortedMap;
 use quorate::id::{GroupId, NodeId, Slot};
@@ -59,7 +60,7 @@ impl<S: Service> Driver<S> {
         if S::IS_DETACHED {
             self.databases.vitals(group)
         } else {
-            self.node.group(group)?.state().service()?.vitals()
+            self.node.group(group)?.state().service()?.vitals(SEALED)
         }
     }
 
@@ -138,7 +139,7 @@ impl<S: Service> Driver<S> {
         );
         let bytes = self.applications.comparisons.entry(group).or_default().tell(
             &vitals,
-            &|it| state.state_hash(it),
+            &|it| state.state_hash(it, SEALED),
             &numbers,
         )?;
         self.send_about(
@@ -164,7 +165,7 @@ impl<S: Service> Driver<S> {
             self.now.mono,
             ("node", from.number()),
             bytes,
-            (&vitals, &|it| state.state_hash(it)),
+            (&vitals, &|it| state.state_hash(it, SEALED)),
         );
         self.log_about(group, line, io);
         Some(())

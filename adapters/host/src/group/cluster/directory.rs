@@ -60,6 +60,7 @@ pub enum Command {
     #[doc(hidden)]
     Part(Part),
     /// As `Replace`, although a group would have no quorum that runs. The log has it as `Replace`.
+    #[non_exhaustive]
     ForceReplace(NodeId),
 }
 

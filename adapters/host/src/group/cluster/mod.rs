@@ -88,6 +88,7 @@ pub mod state;
 pub(crate) mod view;
 pub mod wire;
 
+use crate::service::sealed::Sealed;
 use quorate::id::{NodeId, Slot};
 
 /// Why a node ends that has to be started again: it has got another slot, or the others must check its data folder.
@@ -127,7 +128,7 @@ pub trait Io {
     /// Logs a line.
     fn log(&mut self, line: &crate::logging::Line);
     /// What the runtime counts, for the figures of the node.
-    fn figures(&self) -> Vec<(String, u64)> {
+    fn figures(&self, _: Sealed) -> Vec<(String, u64)> {
         Vec::new()
     }
 }

@@ -15,6 +15,7 @@ use super::view::View;
 use crate::group::raft_member::{Caller, Clients, NodeView, RaftMember};
 use crate::observer::Durations;
 use crate::service::queries::{self, TOO_MUCH};
+use crate::service::sealed::SEALED;
 use crate::service::vitals::Vitals;
 use crate::service::{Service, rules};
 use crate::storage::backup::file::Backup;
@@ -114,7 +115,7 @@ impl<S: Service, I: Io> NodeView for GroupView<'_, S, I> {
 
     fn vitals(&self) -> Option<(&Vitals, bool)> {
         let of_database = self.database.as_ref().map(|it| it.database.vitals());
-        let it = of_database.or_else(|| self.replica.state().service()?.vitals())?;
+        let it = of_database.or_else(|| self.replica.state().service()?.vitals(SEALED))?;
         Some((it, self.applications.expects_more_than(it.version)))
     }
 

@@ -7,6 +7,7 @@ use super::map::placement::Course;
 use super::wire::NODES;
 use crate::observer::Survey;
 use crate::observer::health::Health;
+use crate::service::sealed::SEALED;
 use crate::service::{Service, size};
 use crate::wire::census::{Census, Presence};
 use quorate::id::{GroupId, NodeId};
@@ -108,7 +109,7 @@ impl<S: Service> Driver<S> {
             ("clock_behind_ms", behind.as_millis()),
         ]);
         let mut figures = match group {
-            DIRECTORY => [self.figures_of_node(survey), io.figures()].concat(),
+            DIRECTORY => [self.figures_of_node(survey), io.figures(SEALED)].concat(),
             _ => survey.figures(),
         };
         figures.extend(self.rules_figures(group));

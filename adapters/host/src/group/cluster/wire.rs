@@ -183,7 +183,7 @@ pub(crate) fn batch_of<S: Service>(mut rest: &[u8]) -> Result<Batch<S>, Error> {
     while !rest.is_empty() {
         let Ok((item, after)) = postcard::take_from_bytes(rest) else {
             // An item has no length, so the following ones count as lost.
-            batch.push(unreadable(rest).filter(|_| S::IS_APPLICATION).ok_or(Error::Malformed)?);
+            batch.push(unreadable(rest).filter(|_| S::IS_APPLICATION.0).ok_or(Error::Malformed)?);
             break;
         };
         batch.push(item);

@@ -7,6 +7,7 @@ use super::member::Member;
 use crate::config::council::Config;
 use crate::observer::health::Readiness;
 use crate::service::Service;
+use crate::service::sealed::SEALED;
 use crate::signing::{Hello, Keys, Reply, Request, RollError, Speaker, Verifier};
 use crate::text::{hex, unhex};
 use quorate::id::{ClientId, Digest, Slot};
@@ -144,7 +145,7 @@ const INTERFACE: &str = "interface x";
 impl<S: Service> Member<S> {
     /// The status as a client gets it.
     pub(super) fn status_text(&self) -> String {
-        let interface = S::interface().map(|it| format!("{INTERFACE}{}\n", hex(&it)));
+        let interface = S::interface(SEALED).map(|it| format!("{INTERFACE}{}\n", hex(&it)));
         self.status().to_string() + &interface.unwrap_or_default()
     }
 

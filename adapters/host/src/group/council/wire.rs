@@ -3,6 +3,7 @@
 use super::member::{QUESTION, RULES};
 use super::{Asked, status};
 use crate::service::Service;
+use crate::service::sealed::SEALED;
 use crate::signing::{
     Checked, Rejected, Request, Signed, SignedNewView, SignedStable, SignedViewChange, Single,
     Verdict, Verifier, payload_digest, state_digest,
@@ -218,7 +219,7 @@ pub(super) fn read<S: Service>(
             return Err(Rejected::Unsound);
         }
         Asked::Command(command) => {
-            (Work::Command(S::as_ordered(command, name).ok_or(Rejected::Unsound)?), None)
+            (Work::Command(S::as_ordered(command, name, SEALED).ok_or(Rejected::Unsound)?), None)
         }
         Asked::Read(query) => (Work::Read, Some(query)),
         Asked::StaleRead(query) => (Work::Read, Some(query)),

@@ -20,6 +20,7 @@ pub(crate) use merges::{DocumentMerges, Merges, Missing};
 
 use super::raft::driver::{Core, Errand};
 use crate::service::Service;
+use crate::service::sealed::{SEALED, Sealed};
 use crate::storage::divergence::Divergence;
 use crate::wire::diagnostics;
 use crate::wire::protocol::{ReplyBody, Request};
@@ -113,12 +114,12 @@ impl<S: Service, M: Core<S>> Core<S> for Degradable<S, M> {
     }
 
     #[inline]
-    fn vitals(&self) -> Option<&crate::service::vitals::Vitals> {
-        self.inner.vitals()
+    fn vitals(&self, _: Sealed) -> Option<&crate::service::vitals::Vitals> {
+        self.inner.vitals(SEALED)
     }
 
-    fn is_between_epochs(&self) -> bool {
-        self.inner.is_between_epochs()
+    fn is_between_epochs(&self, _: Sealed) -> bool {
+        self.inner.is_between_epochs(SEALED)
     }
 
     fn room_for_requests(&self) -> Option<usize> {

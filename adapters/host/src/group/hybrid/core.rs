@@ -5,6 +5,7 @@ use crate::group::agreement::Standing;
 use crate::group::degraded::Degradable;
 use crate::group::raft::driver::Core;
 use crate::service::Service;
+use crate::service::sealed::{SEALED, Sealed};
 use crate::signing::LogHash;
 use crate::wire::diagnostics;
 use quorate::codec::Codec;
@@ -254,7 +255,7 @@ impl<S: Service<Command: Codec>> Core<S> for GroupCore<S> {
         self.group.deadline()
     }
 
-    fn is_between_epochs(&self) -> bool {
+    fn is_between_epochs(&self, _: Sealed) -> bool {
         self.group.is_between_epochs()
     }
 
@@ -296,7 +297,7 @@ impl<S: Service<Command: Codec>> Core<S> for GroupCore<S> {
         let Some(CouncilView { mut rules, .. }) = self.council else { return Vec::new() };
         let of_replica = self.group.replica().state().rules_number();
         rules.number.rules = rules.number.rules.min(of_replica.unwrap_or(rules.number.rules));
-        rules.number.version = self.vitals().map_or(rules.number.version, |it| it.version);
+        rules.number.version = self.vitals(SEALED).map_or(rules.number.version, |it| it.version);
         rules.figures(&|slot| self.node_at(slot))
     }
 

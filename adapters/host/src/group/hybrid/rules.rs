@@ -1,6 +1,7 @@
 //! The charter as the state machine of a council, and what its clients are answered.
 
 use crate::service::Service;
+use crate::service::sealed::{SEALED, Sealed};
 use crate::signing::LogHash;
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::council::Work;
@@ -218,23 +219,23 @@ impl<S: Service<Command: Codec>> Service for Rules<S> {
 
     const KIND: &'static str = CHARTER;
 
-    fn program_version() -> u32 {
-        S::program_version()
+    fn program_version(_: Sealed) -> u32 {
+        S::program_version(SEALED)
     }
 
-    fn raise_version(to: RulesNumber, version: u32) -> Option<Self::Command> {
+    fn raise_version(to: RulesNumber, version: u32, _: Sealed) -> Option<Self::Command> {
         Some(Decree::RaiseVersion {
             to,
             version,
-            command: S::raise_version(to, version).or_else(|| S::raise_rules(to)),
+            command: S::raise_version(to, version, SEALED).or_else(|| S::raise_rules(to)),
         })
     }
 
-    fn interface() -> Option<std::rc::Rc<[u8]>> {
-        S::interface()
+    fn interface(_: Sealed) -> Option<std::rc::Rc<[u8]>> {
+        S::interface(SEALED)
     }
 
-    fn as_ordered(decree: Self::Command, name: Digest) -> Option<Self::Command> {
+    fn as_ordered(decree: Self::Command, name: Digest, _: Sealed) -> Option<Self::Command> {
         decree.named(u64::from_le_bytes(*name.bytes().first_chunk()?))
     }
 

@@ -216,7 +216,7 @@ impl<S: Service<Command: Codec>> ServedMember<S> {
             }
         }
         let node = &mut self.member.node;
-        if S::IS_APPLICATION
+        if S::IS_APPLICATION.0
             && let Some(line) = self.member.council.line_about_dropped(now.mono)
         {
             out(Action::Line(line.by(node.driver.book().me().node)));

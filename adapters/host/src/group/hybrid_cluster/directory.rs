@@ -160,12 +160,16 @@ pub enum Command {
     /// The moves have ended that began in these generations of these groups.
     Finish(Vec<(GroupId, u32)>),
     /// As `List`. A node with a higher id takes the slot of one that has no replica. It needs rules 7.
+    #[non_exhaustive]
     ListAgain(Vec<(Slot, Node)>),
     /// As `Move`, also in groups that have used all their seats. It needs rules 7.
+    #[non_exhaustive]
     MoveAgain(Vec<Move>),
     /// The moves that began in these generations of these groups will never end. It needs rules 7.
+    #[non_exhaustive]
     Cancel(Vec<(GroupId, u32)>),
     /// Change a client or an address, or restore a group. It needs rules 7.
+    #[non_exhaustive]
     Amend(Amendment),
 }
 
@@ -189,6 +193,7 @@ pub enum Query {
     /// Everything.
     All,
     /// How a group was restored. It needs rules 7.
+    #[non_exhaustive]
     Life(GroupId),
 }
 
@@ -202,6 +207,7 @@ pub enum Answer {
     /// Everything.
     All(Directory),
     /// Its seats, how it was last restored, and whether that is finished.
+    #[non_exhaustive]
     Life(Option<Placement>, Option<Life>, bool),
 }
 

@@ -1,6 +1,7 @@
 //! Refuses the commands that must not enter the log, and replies to the others when their entries are applied.
 
 use super::{BodyIn, Caller, Clients, NodeView, RaftMember, RequestIn};
+use crate::service::sealed::SEALED;
 use crate::service::{Service as _, rules, size};
 use crate::wire::protocol::{Ask, ReplyBody, session_of};
 use quorate::id::{ClientId, Index};
@@ -62,7 +63,7 @@ impl<N: NodeView> RaftMember<N> {
             && let Some((state, command)) = self.0.service(command)
             && size::is_refused_for_size(replica, command, N::Service::shrinks(command))
         {
-            ReplyBody::Rejected(size::no_snapshot(state.is_unreadable()).to_owned())
+            ReplyBody::Rejected(size::no_snapshot(state.is_unreadable(SEALED)).to_owned())
         } else {
             return false;
         };
@@ -73,7 +74,8 @@ impl<N: NodeView> RaftMember<N> {
     /// The reply to a command that must wait for a higher version of the application.
     #[inline]
     fn wants_version(&self, command: &<N::State as StateMachine>::Command) -> Option<BodyIn<N>> {
-        let (needed, known) = (N::State::command_version(command), N::Service::program_version());
+        let (needed, known) =
+            (N::State::command_version(command), N::Service::program_version(SEALED));
         let (vitals, will_rise) = (needed.max(known) > 1).then(|| self.0.vitals())??;
         let has = vitals.version;
         (needed > has || (will_rise && vitals.is_new())).then(|| match self.0.replica() {

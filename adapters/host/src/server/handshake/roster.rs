@@ -72,7 +72,7 @@ impl Door<'_> {
                     let mut message = MemberMessage::empty();
                     if let Err(error) = message.read(body) {
                         message = MemberMessage::unreadable(body)
-                            .filter(|_| S::IS_APPLICATION)
+                            .filter(|_| S::IS_APPLICATION.0)
                             .ok_or(error)?;
                     }
                     events.push(Event::Member(slot, message));

@@ -21,6 +21,7 @@ use crate::server::handshake::cluster::{Nodes, hello_in};
 use crate::server::io::{Bytes, ConnectionId, Lane};
 use crate::server::{Io, Output};
 use crate::service::Service;
+use crate::service::sealed::Sealed;
 use crate::service::size::command_in;
 use crate::storage::shared_log::Task;
 use crate::tls::Role;
@@ -73,7 +74,7 @@ impl cluster::Io for Effects<'_> {
         self.1.replaced(self.0, nodes);
     }
 
-    fn figures(&self) -> Vec<(String, u64)> {
+    fn figures(&self, _: Sealed) -> Vec<(String, u64)> {
         let (refusals, open, most) = self.0.connections.figures();
         [refusals.figures(open, most), self.0.figures_of_syncs()].concat()
     }

@@ -13,6 +13,7 @@ use crate::server::handshake::signed_links::SignedLinks;
 use crate::server::io::Happened;
 use crate::server::{Io, Output};
 use crate::service::Service;
+use crate::service::sealed::SEALED;
 use crate::signing::evidence::Evidence;
 use crate::signing::words::Names;
 use crate::storage::records::Record;
@@ -186,7 +187,9 @@ impl<S: Service> Node for CouncilNode<S> {
             self.log.line(io, line);
         }
         self.perform(io);
-        if let Some(why) = self.member.council().state().vitals().and_then(|it| it.panic.as_ref()) {
+        if let Some(why) =
+            self.member.council().state().vitals(SEALED).and_then(|it| it.panic.as_ref())
+        {
             return Err(Stopped::by_panic(self.member.verifier().scope().group, why));
         }
         self.log.follow(io, &mut self.port.lines, &mut self.links);

@@ -8,6 +8,7 @@ use super::messages::{Command, Response};
 use super::{Application, Class, forms, mergeable_part};
 use crate::service::Service;
 use crate::service::fingerprint;
+use crate::service::sealed::Sealed;
 use crate::service::vitals::{Panicked, StateHash, Vitals, guarded};
 use postcard::ser_flavors::Size;
 use quorate::codec::{Codec, Malformed, NoRoom, Sink, digest};
@@ -367,21 +368,21 @@ impl<A: Application> Service for Hosted<A> {
 
     const KIND: &'static str = A::KIND;
     const WRAPPING: usize = 1;
-    const IS_APPLICATION: bool = true;
+    const IS_APPLICATION: Sealed<bool> = Sealed(true);
 
-    fn program_version() -> u32 {
+    fn program_version(_: Sealed) -> u32 {
         A::version().max(1)
     }
 
-    fn raise_version(rules: RulesNumber, to: u32) -> Option<Command<A>> {
+    fn raise_version(rules: RulesNumber, to: u32, _: Sealed) -> Option<Command<A>> {
         Some(Command::RaiseVersion(rules, to))
     }
 
-    fn vitals(&self) -> Option<&Vitals> {
+    fn vitals(&self, _: Sealed) -> Option<&Vitals> {
         (!A::IS_DETACHED).then_some(&self.vitals)
     }
 
-    fn state_hash(&self, budget: usize) -> Option<StateHash> {
+    fn state_hash(&self, budget: usize, _: Sealed) -> Option<StateHash> {
         guarded(|| hash_of(&self.state, self.vitals.version, budget)).ok()?
     }
 
@@ -393,7 +394,7 @@ impl<A: Application> Service for Hosted<A> {
         Some(self.clone())
     }
 
-    fn interface() -> Option<std::rc::Rc<[u8]>> {
+    fn interface(_: Sealed) -> Option<std::rc::Rc<[u8]>> {
         Some(super::shape::Interface::of::<A>())
     }
 
@@ -401,7 +402,7 @@ impl<A: Application> Service for Hosted<A> {
         A::shrinks(command.own()?)
     }
 
-    fn is_unreadable(&self) -> bool {
+    fn is_unreadable(&self, _: Sealed) -> bool {
         self.is_unreadable.load(Ordering::Relaxed)
     }
 
@@ -472,7 +473,10 @@ mod tests {
             state.apply(in_log(1), &Command::Own(number)).encode(&mut stored).unwrap();
             let is_lost = matches!(decode_all::<Response<Label>>(&stored).unwrap(), Response::Lost);
             let has_failed = state.frozen().unwrap().snapshot(&mut stored).is_err();
-            assert_eq!([is_lost, has_failed, state.is_unreadable()], [number.is_none(); 3]);
+            assert_eq!(
+                [is_lost, has_failed, state.is_unreadable(Sealed(()))],
+                [number.is_none(); 3]
+            );
         }
     }
 

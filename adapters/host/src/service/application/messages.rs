@@ -29,6 +29,7 @@ pub enum Command<A: Application> {
     #[non_exhaustive]
     Received(A::Command, Box<[u8]>),
     /// Raises the rules number and the version.
+    #[non_exhaustive]
     RaiseVersion(RulesNumber, u32),
 }
 
@@ -111,8 +112,10 @@ pub enum Response<A: Application> {
     /// No other node could decode the change of a node without a quorum.
     Unreadable,
     /// The application has applied the command, and serde cannot decode its response.
+    #[non_exhaustive]
     Lost,
     /// A node without a quorum has applied the command to a copy of its state, and has dropped that after a panic.
+    #[non_exhaustive]
     Panicked,
 }
 

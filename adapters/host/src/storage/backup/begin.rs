@@ -8,6 +8,7 @@ use crate::config::Config;
 use crate::disk::folder::{self, Folder, Identity, LOCK, Lock, StateLimits};
 use crate::disk::log::Options;
 use crate::service::Service;
+use crate::service::sealed::SEALED;
 use crate::storage::database::refuse_database;
 use crate::storage::platform::{Os, Platform};
 use crate::storage::store::{self, Disks, OpenError, replica_config};
@@ -182,7 +183,7 @@ impl<S: Service + Mergeable> Survivor<S> {
         refuse_database(&Os, data)?;
         let mut it = Self::read(config, state, now)?;
         it.replica.apply_whole_log();
-        if let Some(why) = it.replica.state().vitals().and_then(|it| it.panic.as_ref()) {
+        if let Some(why) = it.replica.state().vitals(SEALED).and_then(|it| it.panic.as_ref()) {
             return Err(OpenError::Groups(why.to_string()).into());
         }
         if it.replica.applied().entry.index == Index::ZERO { Err(is_empty()) } else { Ok(it) }

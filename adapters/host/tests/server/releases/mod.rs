@@ -11,6 +11,7 @@ use quorate::StateMachine as _;
 use quorate::id::{Index, NodeId};
 use quorate::raft::Message;
 use quorate::rules::RulesNumber;
+use quorate_host::__private::raise_version;
 use quorate_host::service::application::{Command, Hosted, Response};
 use quorate_host::wire::{frame, protocol::MemberMessage};
 use shop::Order::{Add, Arm, Nothing, Refund, Risky, Tag, Visit};
@@ -123,7 +124,7 @@ fn a_group_takes_the_lowest_version_of_its_programs_and_no_client_raises_it() {
         let mut it = Nodes::new(kind, [3, 3, 3, 2].map(|it| (it, Flaw::None)));
         assert_eq!(it.submit(Add), Ok(2));
         it.crash(4);
-        it.command(&Command::RaiseVersion(RulesNumber::NEWEST, 3), true).unwrap_err();
+        it.command(&raise_version(RulesNumber::NEWEST, 3), true).unwrap_err();
         assert_eq!(it.submit(Add), Ok(4));
         it.run([4], 2);
         it.agree_on(4);

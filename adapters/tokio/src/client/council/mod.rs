@@ -30,7 +30,7 @@ pub(crate) mod sender;
 use crate::task::boxed;
 use quorate::client::broadcast::Kind;
 use quorate::state_machine::Position;
-use quorate_host::__private::{CallerExt as _, time_left};
+use quorate_host::__private::{CallerExt, time_left};
 use quorate_host::client::group::unlisted;
 use quorate_host::client::identities;
 use quorate_host::client::links::SHARERS;
@@ -153,7 +153,7 @@ impl<S: Service> Client<S> {
         let runtime = runtime::Handle::try_current().map_err(|error| refused(&error))?;
         let free = Free::new(Mutex::new((0..clients.len()).collect()));
         let caller = Caller::start(config, Arc::new(keys), first, within.into());
-        let caller = caller.map(|it| it.checking(S::IS_APPLICATION));
+        let caller = caller.map(CallerExt::checking::<S>);
         let (caller, mut requests) = (caller.map_err(|error| refused(&error))?, Vec::new());
         for (first, others) in clients.chunks(sharers).filter_map(<[_]>::split_first) {
             let sender = Sender::start(config, identity, caller.another(*first), others, within);

@@ -143,7 +143,7 @@ impl<S: Service> Driver<S> {
             message: MemberMessage { header, ref entries, ref chunk },
         } = arrived;
         if (!is_current && !self.admits(group, from, epoch))
-            || (S::IS_APPLICATION && self.cannot_read(group, arrived, io))
+            || (S::IS_APPLICATION.0 && self.cannot_read(group, arrived, io))
         {
             return self.step(sign_of_life(from, incarnation), io);
         }

@@ -39,6 +39,7 @@ use crate::group::raft_member::Clients;
 use crate::observer::ClusterObserver;
 use crate::observer::health::Health;
 use crate::service::Service;
+use crate::service::sealed::SEALED;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::backup::transfer::Kept;
 use crate::storage::store::Done;
@@ -71,6 +72,7 @@ pub enum Event<S: Service> {
     Asides(usize),
     /// The operator wants a lost group founded again, on this connection.
     #[doc(hidden)]
+    #[non_exhaustive]
     Refound(u64, Asked),
 }
 
@@ -215,7 +217,11 @@ impl<S: Service> Driver<S> {
             change_at: Instant::ORIGIN,
             silent: SortedSet::new(),
             leaving: None,
-            applications: Applications::new(raising.start.0, raising.start.1, S::program_version()),
+            applications: Applications::new(
+                raising.start.0,
+                raising.start.1,
+                S::program_version(SEALED),
+            ),
             raising,
             floors: None,
             copies: SortedMap::new(),
@@ -293,7 +299,7 @@ impl<S: Service> Driver<S> {
         self.follow_floors(io);
         self.change_members(io);
         self.follow_rules(io);
-        if S::IS_APPLICATION {
+        if S::IS_APPLICATION.0 {
             self.follow_applications();
         }
         self.clocks

@@ -92,7 +92,7 @@ impl<S: Service> Driver<S> {
             }
             replica::Output::Applied { .. } => {
                 it.applied_at = Some(now);
-                if S::IS_APPLICATION && !std::mem::replace(&mut it.has_changed, true) {
+                if S::IS_APPLICATION.0 && !std::mem::replace(&mut it.has_changed, true) {
                     self.note_change(group);
                 }
                 self.directory_changed |= group == DIRECTORY;

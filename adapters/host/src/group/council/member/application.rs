@@ -5,6 +5,7 @@ use super::{Effect, Member, RULES};
 use crate::group::council::wire::Packet;
 use crate::logging::{Level, Line};
 use crate::service::Service;
+use crate::service::sealed::SEALED;
 use quorate::council::Work;
 use quorate::id::Slot;
 use quorate::time::{Instant, Span};
@@ -50,12 +51,12 @@ impl<S: Service> Member<S> {
 
     pub(super) fn hear_trail(&mut self, now: Instant, from: Slot, bytes: &[u8]) {
         let (state, from) = (self.core.council().state(), ("member", from.number().into()));
-        let Some(vitals) = state.vitals() else { return };
+        let Some(vitals) = state.vitals(SEALED) else { return };
         self.mismatches.extend(self.comparison.hear(
             now,
             from,
             bytes,
-            (vitals, &|it| state.state_hash(it)),
+            (vitals, &|it| state.state_hash(it, SEALED)),
         ));
         self.mismatches.truncate(self.core.others().len());
     }
@@ -63,13 +64,13 @@ impl<S: Service> Member<S> {
     /// Sends the trail when that is due. Returns the lines about members that differ, and about dropped commands.
     pub(crate) fn compare(&mut self, now: Instant, effects: &mut Vec<Effect>) -> Vec<Line> {
         let (state, others) = (self.core.council().state(), self.core.others());
-        if let Some(vitals) = state.vitals().filter(|it| self.comparison.is_due(now, it)) {
+        if let Some(vitals) = state.vitals(SEALED).filter(|it| self.comparison.is_due(now, it)) {
             let numbers = Vec::from_iter(others.iter().map(|it| it.number().into()));
-            let bytes = self.comparison.tell(vitals, &|it| state.state_hash(it), &numbers);
+            let bytes = self.comparison.tell(vitals, &|it| state.state_hash(it, SEALED), &numbers);
             effects
                 .extend(bytes.map(|it| Effect::Send(others, Arc::new(Packet::Payload(RULES, it)))));
         }
-        let dropped = S::IS_APPLICATION.then(|| self.line_about_dropped(now)).flatten();
+        let dropped = S::IS_APPLICATION.0.then(|| self.line_about_dropped(now)).flatten();
         self.mismatches.extend(dropped);
         std::mem::take(&mut self.mismatches)
     }

@@ -5,6 +5,7 @@ use super::{Effect, Member, QUESTION, RULES};
 use crate::group::council::wire::{Heard, Packet, Payload, Refusal, Understood};
 use crate::group::council::{Asked, Said, status};
 use crate::service::Service;
+use crate::service::sealed::SEALED;
 use crate::signing::Reply;
 use quorate::__private::council::{self as core, CheckedRequest, Part};
 use quorate::Position;
@@ -136,7 +137,7 @@ impl<S: Service> Member<S> {
             let is_early = self
                 .council()
                 .state()
-                .vitals()
+                .vitals(SEALED)
                 .is_some_and(|it| it.is_new() && self.expected_version() > it.version);
             if is_early && signed.client != quorate::rules::RAISER {
                 return; // Its client sends it again.

@@ -20,6 +20,7 @@ use crate::logging::Line;
 use crate::observer::Durations;
 use crate::service::Service;
 use crate::service::rules::Policy;
+use crate::service::sealed::SEALED;
 use crate::signing::{Accusation, Reply, Request, Signature, Signer, Vault, Verifier};
 use crate::storage::council::{Done, Task};
 use crate::storage::records::Outbox;
@@ -115,7 +116,7 @@ impl<S: Service> Member<S> {
             joining: is_log_empty.then(Newcomer::new),
             has_lost_disk: false,
             convicted: Members::NONE,
-            agreement: Agreement::new(me, Policy::default()).of_version(S::program_version()),
+            agreement: Agreement::new(me, Policy::default()).of_version(S::program_version(SEALED)),
             comparison: Comparison::default(),
             mismatches: Vec::new(),
             dropped: application::Dropped::default(),

@@ -9,6 +9,7 @@ use crate::group::council::Asked;
 use crate::group::council::wire::{Packet, read};
 use crate::service::Service;
 use crate::service::rules::{Edition, Policy};
+use crate::service::sealed::SEALED;
 use crate::signing::{Request, Signature};
 use quorate::Event;
 use quorate::id::{Digest, Members, Slot};
@@ -32,7 +33,7 @@ impl<S: Service> Member<S> {
     /// The same member, with this policy for the rules number.
     #[must_use]
     pub fn with_rules_policy(mut self, policy: Policy) -> Self {
-        self.agreement = Agreement::new(self.me, policy).of_version(S::program_version());
+        self.agreement = Agreement::new(self.me, policy).of_version(S::program_version(SEALED));
         self
     }
 

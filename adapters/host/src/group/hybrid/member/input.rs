@@ -87,7 +87,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             Packet::Log(frame) => {
                 let message = MemberMessage::of_frame(&frame, self.group).ok().or_else(|| {
                     let body = body_of(&frame, Kind::Member, self.group).ok()?;
-                    MemberMessage::unreadable(body).filter(|_| S::IS_APPLICATION)
+                    MemberMessage::unreadable(body).filter(|_| S::IS_APPLICATION.0)
                 })?;
                 return Some(driver::Event::Member(from, message));
             }

@@ -8,6 +8,7 @@ use crate::group::{Stopped, earlier};
 use crate::observer::Observed;
 use crate::service::application::Command;
 use crate::service::database::{Database, OnDisk};
+use crate::service::sealed::Sealed;
 use crate::service::vitals::Vitals;
 use crate::wire::diagnostics::export_asked;
 use crate::wire::protocol::{Ask, Request};
@@ -99,7 +100,7 @@ impl<D: Database> Core<Served<D>> for WithDatabase<D> {
         self.machine.recall_commit(entry);
     }
 
-    fn vitals(&self) -> Option<&Vitals> {
+    fn vitals(&self, _: Sealed) -> Option<&Vitals> {
         Some(self.database.vitals())
     }
 

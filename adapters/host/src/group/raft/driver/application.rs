@@ -2,6 +2,7 @@
 
 use super::{Core, Driver, Io};
 use crate::service::Service;
+use crate::service::sealed::SEALED;
 use crate::service::vitals::Panicked;
 use quorate::id::Slot;
 use quorate::time::Instant;
@@ -9,12 +10,12 @@ use quorate::time::Instant;
 impl<S: Service, M: Core<S>> Driver<S, M> {
     /// The panic that has stopped the replica.
     pub(crate) fn panic(&self) -> Option<&Panicked> {
-        self.core.vitals()?.panic.as_ref()
+        self.core.vitals(SEALED)?.panic.as_ref()
     }
 
     /// Whether commands wait, because the group is new and about to raise its version.
     pub(crate) fn awaits_first_version(&self) -> bool {
-        self.core.vitals().is_some_and(|it| it.is_new() && self.expects_more_than(it.version))
+        self.core.vitals(SEALED).is_some_and(|it| it.is_new() && self.expects_more_than(it.version))
     }
 
     pub(super) fn expects_more_than(&self, version: u32) -> bool {
@@ -27,8 +28,8 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     pub(super) fn send_trail(&mut self, io: &mut impl Io) -> Option<()> {
         let (slots, nodes): (Vec<_>, Vec<_>) =
             self.book.others().map(|it| (it.0, it.1.node.number())).unzip();
-        let hash = |it| self.core.replica().state().state_hash(it);
-        let bytes = self.comparison.tell(self.core.vitals()?, &hash, &nodes)?;
+        let hash = |it| self.core.replica().state().state_hash(it, SEALED);
+        let bytes = self.comparison.tell(self.core.vitals(SEALED)?, &hash, &nodes)?;
         slots.into_iter().for_each(|to| self.send_beside(to, &bytes, io));
         Some(())
     }
@@ -41,9 +42,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         io: &mut impl Io,
     ) -> Option<()> {
         let (from, hash) =
-            (self.node(from)?.number(), |it| self.core.replica().state().state_hash(it));
+            (self.node(from)?.number(), |it| self.core.replica().state().state_hash(it, SEALED));
         let line =
-            self.comparison.hear(now, ("node", from), bytes, (self.core.vitals()?, &hash))?;
+            self.comparison.hear(now, ("node", from), bytes, (self.core.vitals(SEALED)?, &hash))?;
         io.log(&line.by(self.book.me().node));
         Some(())
     }

@@ -2,6 +2,7 @@
 
 use crate::logging::Line;
 use crate::service::Service;
+use crate::service::sealed::{SEALED, Sealed};
 use crate::service::vitals::Vitals;
 use crate::wire::protocol::{ReplyBody, Request};
 use quorate::id::{EntryId, Index, Slot};
@@ -57,7 +58,7 @@ pub trait Core<S: Service>: Send {
 
     /// As [`Group::is_between_epochs`](quorate::group::Group::is_between_epochs).
     #[doc(hidden)]
-    fn is_between_epochs(&self) -> bool {
+    fn is_between_epochs(&self, _: Sealed) -> bool {
         false
     }
 
@@ -120,8 +121,8 @@ pub trait Core<S: Service>: Send {
     /// What the node keeps beside the state of an application.
     #[doc(hidden)]
     #[inline]
-    fn vitals(&self) -> Option<&Vitals> {
-        self.replica().state().vitals()
+    fn vitals(&self, _: Sealed) -> Option<&Vitals> {
+        self.replica().state().vitals(SEALED)
     }
 
     /// For a detached state: the reply to the request in an entry that it has just applied.

@@ -42,6 +42,7 @@ use crate::group::raft_member::{Clients, Unread};
 use crate::observer::health::Health;
 use crate::observer::recording::Recorder;
 use crate::observer::{Durations, Observed, Observer};
+use crate::service::sealed::SEALED;
 use crate::service::{Service, rules};
 use crate::sorted::SortedMap;
 use crate::storage::backup::transfer::Kept;
@@ -230,7 +231,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     pub fn deadline(&self) -> Option<Instant> {
         let round = self.agreement.as_ref().and_then(Agreement::deadline);
         let round =
-            if S::IS_APPLICATION { earlier(round, self.comparison.deadline()) } else { round };
+            if S::IS_APPLICATION.0 { earlier(round, self.comparison.deadline()) } else { round };
         earlier(
             earlier(self.core.deadline(), self.leaving),
             earlier(round, self.forwarded.deadline()),
@@ -312,7 +313,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             }
         }
         self.begin_collected(now, io);
-        if !self.interrupted.is_empty() && !self.core.is_between_epochs() {
+        if !self.interrupted.is_empty() && !self.core.is_between_epochs(SEALED) {
             self.give_up_interrupted(io);
         }
         let errands = self.core.errands(now);
@@ -332,7 +333,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         if self.agreement.as_ref().is_some_and(|it| !it.is_settled(self.edition())) {
             self.follow_rules(now, io);
         }
-        if self.core.vitals().is_some_and(|it| self.comparison.is_due(now.mono, it)) {
+        if self.core.vitals(SEALED).is_some_and(|it| self.comparison.is_due(now.mono, it)) {
             self.send_trail(io);
         }
         let (lines, clocks) = self.observer.turn(now, self.core.replica(), &self.book);
@@ -415,7 +416,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             Event::Tick => self.step(now, Input::Tick),
             Event::Member(from, message) => {
                 let (raft, me) = (self.core.replica().raft(), self.book.me().node);
-                if S::IS_APPLICATION
+                if S::IS_APPLICATION.0
                     && self.unread.drops(now.mono, (from.number().into(), &message), raft, |it| {
                         io.log(&it.by(me))
                     })
@@ -470,7 +471,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     fn perform(&mut self, io: &mut impl Io) {
         let (now, mut outbox) = (self.turn, std::mem::take(&mut self.outbox));
         for output in outbox.drain(..) {
-            if matches!(output, Output::Following { .. }) && self.core.is_between_epochs() {
+            if matches!(output, Output::Following { .. }) && self.core.is_between_epochs(SEALED) {
                 self.interrupt();
             }
             self.member(io).perform(now, &output);

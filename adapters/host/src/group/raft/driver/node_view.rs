@@ -4,6 +4,7 @@ use super::{Core, Driver, Io};
 use crate::group::raft_member::{
     BodyIn, Caller, Clients, NodeView, RaftMember, RequestIn, WaitsFor,
 };
+use crate::service::sealed::SEALED;
 use crate::service::vitals::Vitals;
 use crate::service::{Service, queries, rules};
 use crate::storage::backup::file::Backup;
@@ -69,7 +70,7 @@ impl<S: Service, M: Core<S>, I: Io> NodeView for SingleView<'_, S, M, I> {
     }
 
     fn vitals(&self) -> Option<(&Vitals, bool)> {
-        self.driver.core.vitals().map(|it| (it, self.driver.expects_more_than(it.version)))
+        self.driver.core.vitals(SEALED).map(|it| (it, self.driver.expects_more_than(it.version)))
     }
 
     fn too_new(&self, _: &S::Command) -> BodyIn<Self> {

@@ -5,6 +5,7 @@ use super::runtime::Io;
 use super::{Body, Driver};
 use crate::group::raft_member::{Caller, Reading, WaitsFor};
 use crate::service::Service;
+use crate::service::sealed::SEALED;
 use crate::storage::backup::is_from_clock;
 use crate::wire::diagnostics::{self, Question};
 use crate::wire::protocol::{Ask, ReplyBody, Request};
@@ -92,7 +93,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             self.submit(now, io);
         }
         if self.clients.wants_read()
-            && !self.core.is_between_epochs()
+            && !self.core.is_between_epochs(SEALED)
             && let Err(refused) = self.feed(now, Input::Read, io)
         {
             self.member(io).refuse_collected(|it| it.refusal(refused));

@@ -5,6 +5,7 @@ use crate::group::agreement::{Agreement, Group, Message};
 use crate::observer::rules_line;
 use crate::service::Service;
 use crate::service::rules::{Edition, Policy};
+use crate::service::sealed::SEALED;
 use quorate::id::{Members, Slot};
 use quorate::replica::Input;
 use quorate::rules::RulesNumber;
@@ -14,14 +15,14 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     /// `None` if neither the rules number nor a version can rise.
     pub(super) fn agreement(me: Slot, policy: Policy, has_rules: bool) -> Option<Agreement> {
         let most = if has_rules { RulesNumber::NEWEST } else { RulesNumber::FIRST };
-        (has_rules || S::IS_APPLICATION)
-            .then(|| Agreement::new(me, policy).up_to(most).of_version(S::program_version()))
+        (has_rules || S::IS_APPLICATION.0)
+            .then(|| Agreement::new(me, policy).up_to(most).of_version(S::program_version(SEALED)))
     }
 
     #[inline]
     pub(super) fn edition(&self) -> Edition {
         Edition {
-            version: self.core.vitals().map_or(1, |it| it.version),
+            version: self.core.vitals(SEALED).map_or(1, |it| it.version),
             ..Edition::of(self.core.replica().state())
         }
     }

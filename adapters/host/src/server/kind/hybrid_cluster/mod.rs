@@ -39,6 +39,7 @@ use crate::server::io::ConnectionId;
 use crate::server::{Io, Output};
 use crate::service::Service;
 use crate::service::application::shape::Interface;
+use crate::service::sealed::SEALED;
 use crate::signing::Speaker;
 use crate::signing::words::Names;
 use crate::start::hybrid_cluster::Own;
@@ -103,7 +104,7 @@ impl HybridClusterNode {
         stored: (Directory, Records),
         (recipe, liar): (RecipeFor<S>, Option<Liar>),
     ) -> Result<Self, StartError> {
-        own_and_secret.0.version = S::program_version();
+        own_and_secret.0.version = S::program_version(SEALED);
         let node = Self::open_with(io, file, own_and_secret, stored, (Arc::new(recipe), liar))?;
         Ok(Self { interface: Interface::of_service::<S>().to_vec(), ..node })
     }

@@ -3,6 +3,7 @@
 use super::Shape;
 use crate::service::Service;
 use crate::service::application::Application;
+use crate::service::sealed::SEALED;
 use crate::sorted::{SortedMap, SortedSet};
 use serde::{Deserialize, Serialize};
 use std::any::TypeId;
@@ -155,7 +156,7 @@ impl Interface {
 
     /// The same for any service.
     pub(crate) fn of_service<S: Service>() -> Rc<[u8]> {
-        S::interface().unwrap_or_else(|| Self::encoded(S::KIND, None))
+        S::interface(SEALED).unwrap_or_else(|| Self::encoded(S::KIND, None))
     }
 
     fn encoded(kind: &str, shapes: Option<[Shape; 4]>) -> Rc<[u8]> {
