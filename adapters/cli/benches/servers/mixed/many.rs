@@ -102,6 +102,8 @@ async fn normal(both: [&Nodes; 2], groups: usize, slices: u32) -> Result<(), Fai
         ("one busy group", 1, HANDLE),
         ("one client in each group", groups, 1),
         ("16 in each group", groups, 16),
+        // Thousands of groups overload a small machine in the last load. This one shows whether they recover.
+        ("one in each again", groups, 1),
     ] {
         let mut rows: Vec<(Call, Cost)> = Vec::new();
         for nodes in both {
