@@ -9,6 +9,7 @@ use super::clients::reply;
 use super::directory::DIRECTORY;
 use super::driver::{Driver, WAITING, WAITING_IN_ALL};
 use super::state::{CommandOf, RequestOf, State};
+use super::throttle::Throttle;
 use crate::group::raft_member::Reading;
 use crate::service::Service;
 use crate::service::size::{WAITING_BYTES, weight_of};
@@ -30,7 +31,7 @@ const WORK: u64 = 2_048;
 /// About how much work with messages follows from the requests of one group's turn, and from one timer.
 const AFTER_REQUESTS: u64 = 8;
 const AFTER_TIMER: u64 = 4;
-/// So much of that work is caused in a turn however far the node is behind. A flood of messages then stops nothing.
+/// So much of that work is caused in a turn however far the node is behind, unless the [`Throttle`] allows less. A flood of messages then stops nothing.
 const LEAST: u64 = WORK / 4;
 /// After a turn with so many messages, a node is *busy* for so long. Its leaders then send no message only to report a commit, so
 /// followers learn of that up to a heartbeat later.
@@ -69,6 +70,7 @@ pub(super) struct Backlog {
     messages: Waiting,
     requests: Waiting,
     busy_until: Instant,
+    pub(super) throttle: Throttle,
 }
 
 struct Waiting {
@@ -195,7 +197,9 @@ impl<S: Service> Driver<S> {
             self.backlog.messages.turns.spent(group, spent, has_more);
             left = left.saturating_sub(spent.max(1));
         }
-        let (room, mut left) = (if left > 0 { WORK } else { LEAST }, WORK);
+        self.backlog.throttle.begin(self.now.mono, self.settings.election_timeout);
+        let room = self.backlog.throttle.share_of(WORK).min(if left > 0 { WORK } else { LEAST });
+        let mut left = WORK;
         for _ in 0..room / AFTER_REQUESTS {
             let Some((group, budget)) = self.backlog.requests.turns.turn().filter(|_| left > 0)
             else {

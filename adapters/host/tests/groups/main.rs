@@ -3,6 +3,8 @@
 
 #![allow(deprecated, reason = "the types of earlier releases are tested here too")]
 
+mod overload;
+
 use quorate::id::{ClientId, GroupId, NodeId};
 use quorate::time::{Instant, Now, Wall};
 use quorate::{Position, replica};
@@ -88,6 +90,26 @@ struct Process {
     _folder: Folder<SimDisk>,
 }
 
+impl Process {
+    fn start(
+        config: &Config,
+        (folder, log): (SimDisk, SimDisk),
+        now: u64,
+        segment_bytes: u64,
+    ) -> Self {
+        let identity = Identity { group: 0, node: config.node.id };
+        let folder = Folder::open_on(folder, identity, 7).unwrap();
+        let options = Options { segment_bytes, salt: now };
+        let opened = open_on(config, (folder, log, options), time(now), Service::default);
+        let Opened { driver, log, life, folder, .. } = opened.unwrap();
+        Self { driver, log, life, tasks: Vec::new(), events: Vec::new(), _folder: folder }
+    }
+}
+
+fn time(micros: u64) -> Now {
+    Now::both(Instant::from_micros(micros), Wall::from_micros(1_000_000_000 + micros))
+}
+
 /// The client of one group.
 struct Client {
     group: GroupId,
@@ -114,8 +136,8 @@ struct Site {
     replaces: bool,
 }
 
-fn config(node: u64) -> Config {
-    let members: String = (1..=3)
+fn config(node: u64, nodes: usize) -> Config {
+    let members: String = (1..=nodes)
         .map(|id| format!("[[member]]\nid = {id}\naddress = \"127.0.0.1:{id}\"\n"))
         .collect();
     let text = format!(
@@ -144,20 +166,10 @@ impl Site {
         site
     }
 
-    fn time(&self) -> Now {
-        Now::both(Instant::from_micros(self.now), Wall::from_micros(1_000_000_000 + self.now))
-    }
-
     fn start(&mut self, at: usize) {
-        let (config, (folder, log)) = (config(at as u64 + 1), self.disks[at].clone());
-        let identity = Identity { group: 0, node: config.node.id };
-        let folder = Folder::open_on(folder, identity, 7).unwrap();
+        let (config, disks) = (config(at as u64 + 1, 3), self.disks[at].clone());
         // Small segments, so that the log is written anew again and again.
-        let options = Options { segment_bytes: 16 << 10, salt: self.now };
-        let opened = open_on(&config, (folder, log, options), self.time(), Service::default);
-        let Opened { driver, log, life, folder, .. } = opened.unwrap();
-        let (tasks, events) = (Vec::new(), Vec::new());
-        self.processes[at] = Some(Process { driver, log, life, tasks, events, _folder: folder });
+        self.processes[at] = Some(Process::start(&config, disks, self.now, 16 << 10));
     }
 
     /// Starts a node that was replaced, with empty disks.
@@ -206,7 +218,7 @@ impl Site {
     }
 
     fn turn(&mut self, at: usize) {
-        let now = self.time();
+        let now = time(self.now);
         let Some(process) = &mut self.processes[at] else { return };
         // The disk is sometimes slow.
         if !process.tasks.is_empty() && self.rng.below(4) > 0 {

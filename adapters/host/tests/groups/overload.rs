@@ -1,0 +1,146 @@
+//! Five nodes with more busy groups than their processors can serve. Each message that a node sends or receives takes time.
+
+use super::*;
+
+const NODES: usize = 5;
+const MANY: u64 = 1_000;
+
+/// Each with its receiver.
+type Frames = Vec<(usize, Event<Service>)>;
+
+struct SlowSite {
+    now: u64,
+    /// The microseconds that a message takes at each end.
+    cost: u64,
+    /// The microseconds that each turn takes beside its messages.
+    fixed_cost: u64,
+    /// So many of the nodes run.
+    running: usize,
+    /// Each with the time at which its turn ends, and with the frames that it sends then.
+    nodes: Vec<(Process, u64, Frames)>,
+    /// For each group with a client: when that sends its next request.
+    ask_at: BTreeMap<GroupId, u64>,
+    answered: usize,
+}
+
+impl SlowSite {
+    fn new() -> Self {
+        let start = |id| {
+            (Process::start(&config(id, NODES), Default::default(), 1, 64 << 20), 0, Vec::new())
+        };
+        let nodes = (1..=NODES as u64).map(start).collect();
+        let mut it = Self {
+            now: 1,
+            cost: 0,
+            fixed_cost: 0,
+            running: NODES,
+            nodes,
+            ask_at: BTreeMap::new(),
+            answered: 0,
+        };
+        it.run(2_000);
+        let (client, first, last) = (ClientId::new(1), GroupId::new(1), GroupId::new(MANY));
+        let command = OneOf::Directory(directory::Command::Create { first, last });
+        it.ask(DIRECTORY, replica::Request::Open { client });
+        it.ask(DIRECTORY, replica::Request::Command { client, sequence: 1, command });
+        it.run(8_000);
+        assert_eq!(it.quiesced(), MANY);
+        it
+    }
+
+    fn leader(&self, group: GroupId) -> Option<(usize, &quorate::raft::Raft)> {
+        let all =
+            self.nodes[..self.running].iter().map(|it| it.0.driver.node().group(group)).enumerate();
+        all.filter_map(|(at, it)| Some((at, it?.raft()))).find(|it| it.1.leads())
+    }
+
+    /// How many groups have a leader that is quiesced.
+    fn quiesced(&self) -> u64 {
+        let leaders = (1..=MANY).filter_map(|it| self.leader(GroupId::new(it)));
+        leaders.filter(|it| it.1.is_quiesced()).count() as u64
+    }
+
+    fn ask(&mut self, group: GroupId, it: replica::Request<OneOf<directory::Command, u64>>) {
+        let at = self.leader(group).map_or(group.number() as usize % NODES, |it| it.0);
+        let request = Request { number: 0, ask: Ask::Submit(it) };
+        self.nodes[at].0.events.push(Event::Request(1, group, request));
+    }
+
+    /// Gives each group a client for this time.
+    fn load(&mut self, millis: u64) {
+        self.ask_at = (1..=MANY).map(|it| (GroupId::new(it), 0)).collect();
+        self.run(millis);
+        self.ask_at.clear();
+    }
+
+    fn run(&mut self, millis: u64) {
+        for _ in 0..millis {
+            self.now += MILLI;
+            let due = self.ask_at.iter().filter(|it| *it.1 <= self.now);
+            for group in Vec::from_iter(due.map(|it| *it.0)) {
+                self.ask_at.insert(group, self.now + 1_000 * MILLI);
+                self.ask(group, replica::Request::Open { client: ClientId::new(self.now) });
+            }
+            (0..self.running).for_each(|at| self.turn(at));
+        }
+    }
+
+    fn turn(&mut self, at: usize) {
+        if self.now < self.nodes[at].1 {
+            return;
+        }
+        for (to, event) in std::mem::take(&mut self.nodes[at].2) {
+            self.nodes[to].0.events.push(event);
+        }
+        let ((process, ends_at, sent), mut wants) = (&mut self.nodes[at], Wants::default());
+        let count = |it: &Event<Service>| if let Event::Node(.., all) = it { all.len() } else { 1 };
+        let received: usize = process.events.iter().map(count).sum();
+        process.driver.turn(time(self.now), process.events.drain(..), &mut wants);
+        if !wants.tasks.is_empty() {
+            let done = process.log.perform(wants.tasks.into_iter()).unwrap();
+            process.events.push(Event::Disk(done, process.log.last()));
+        }
+        for (to, frame) in wants.frames {
+            let batch = read_batch::<Service>(&mut &frame[..], &mut Vec::new()).unwrap();
+            sent.push((
+                to.number() as usize - 1,
+                Event::Node(process.driver.me(), process.life, batch),
+            ));
+        }
+        *ends_at = self.now
+            + self.fixed_cost
+            + self.cost * sent.iter().fold(received, |sum, it| sum + count(&it.1)) as u64;
+        for frame in wants.replies {
+            let group = GroupId::new(u64::from_le_bytes(frame[8..16].try_into().unwrap()));
+            if let Some(at) = self.ask_at.get_mut(&group)
+                && let Ok(Reply::<u64, u64> { body: ReplyBody::Opened, .. }) =
+                    frame::value_of(&frame, Kind::Reply, group)
+            {
+                (*at, self.answered) = (*ends_at, self.answered + 1);
+            }
+        }
+    }
+}
+
+#[test]
+fn overloaded_nodes_answer_and_quiesce_afterwards() {
+    let mut it = SlowSite { cost: 60, ..SlowSite::new() };
+    it.load(6_000);
+    assert!(it.answered > 5_000, "{}", it.answered);
+    let has_recovered = (0..200).any(|_| {
+        it.run(100);
+        it.quiesced() == MANY
+    });
+    assert!(has_recovered, "{} groups are quiesced", it.quiesced());
+}
+
+/// Beside a dead node no group quiesces, so all of them need their heartbeats.
+#[test]
+fn groups_keep_their_leaders_although_every_turn_is_slow() {
+    let mut it =
+        SlowSite { cost: 2, fixed_cost: 30 * MILLI, running: NODES - 1, ..SlowSite::new() };
+    it.run(3_000);
+    it.load(3_000);
+    assert!(it.answered > 13_000, "{}", it.answered);
+    assert!((1..=MANY).all(|group| it.leader(GroupId::new(group)).is_some()));
+}
