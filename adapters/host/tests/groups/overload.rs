@@ -12,8 +12,9 @@ struct SlowSite {
     now: u64,
     /// The microseconds that a message takes at each end.
     cost: u64,
-    /// The microseconds that each turn takes beside its messages.
-    fixed_cost: u64,
+    /// The milliseconds that the turns of a node take beside their messages, as a pattern that repeats.
+    fixed_costs: &'static [u64],
+    turns: [usize; NODES],
     /// So many of the nodes run.
     running: usize,
     /// Each with the time at which its turn ends, and with the frames that it sends then.
@@ -32,7 +33,8 @@ impl SlowSite {
         let mut it = Self {
             now: 1,
             cost: 0,
-            fixed_cost: 0,
+            fixed_costs: &[0],
+            turns: [0; NODES],
             running: NODES,
             nodes,
             ask_at: BTreeMap::new(),
@@ -73,6 +75,10 @@ impl SlowSite {
         self.ask_at.clear();
     }
 
+    fn has_all_leaders(&self) -> bool {
+        (1..=MANY).all(|it| self.leader(GroupId::new(it)).is_some())
+    }
+
     fn run(&mut self, millis: u64) {
         for _ in 0..millis {
             self.now += MILLI;
@@ -107,8 +113,9 @@ impl SlowSite {
                 Event::Node(process.driver.me(), process.life, batch),
             ));
         }
+        self.turns[at] += 1;
         *ends_at = self.now
-            + self.fixed_cost
+            + self.fixed_costs[self.turns[at] % self.fixed_costs.len()] * MILLI
             + self.cost * sent.iter().fold(received, |sum, it| sum + count(&it.1)) as u64;
         for frame in wants.replies {
             let group = GroupId::new(u64::from_le_bytes(frame[8..16].try_into().unwrap()));
@@ -134,13 +141,34 @@ fn overloaded_nodes_answer_and_quiesce_afterwards() {
     assert!(has_recovered, "{} groups are quiesced", it.quiesced());
 }
 
-/// Beside a dead node no group quiesces, so all of them need their heartbeats.
+/// The first turn with requests takes several election timeouts, so most groups lose their leaders. Afterwards some groups may
+/// stay awake, while their own heartbeats keep a round trip longer than the heartbeat interval.
 #[test]
-fn groups_keep_their_leaders_although_every_turn_is_slow() {
-    let mut it =
-        SlowSite { cost: 2, fixed_cost: 30 * MILLI, running: NODES - 1, ..SlowSite::new() };
+fn all_groups_regain_leaders_on_very_slow_nodes() {
+    let mut it = SlowSite { cost: 300, ..SlowSite::new() };
+    it.load(6_000);
+    assert!(!it.has_all_leaders());
+    assert!((0..300).any(|_| {
+        it.run(100);
+        it.has_all_leaders()
+    }));
+}
+
+/// Beside a dead node no group quiesces, so all of them need their heartbeats.
+fn expect_leaders_beside_a_dead_node(fixed_costs: &'static [u64]) {
+    let mut it = SlowSite { cost: 2, fixed_costs, running: NODES - 1, ..SlowSite::new() };
     it.run(3_000);
     it.load(3_000);
     assert!(it.answered > 13_000, "{}", it.answered);
-    assert!((1..=MANY).all(|group| it.leader(GroupId::new(group)).is_some()));
+    assert!(it.has_all_leaders());
+}
+
+#[test]
+fn groups_keep_their_leaders_although_every_turn_is_slow() {
+    expect_leaders_beside_a_dead_node(&[30]);
+}
+
+#[test]
+fn groups_keep_their_leaders_although_turn_times_vary() {
+    expect_leaders_beside_a_dead_node(&[1, 30, 1, 30, 30]);
 }

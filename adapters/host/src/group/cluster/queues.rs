@@ -15,6 +15,7 @@ use crate::service::Service;
 use crate::service::size::{WAITING_BYTES, weight_of};
 use crate::wire::frame::MOST_REQUEST;
 use crate::wire::protocol::{Ask, MemberMessage, ReplyBody};
+use quorate::Machine as _;
 use quorate::id::{GroupId, Incarnation, NodeId};
 use quorate::node::Turns;
 use quorate::time::{Instant, Span};
@@ -31,6 +32,8 @@ const WORK: u64 = 2_048;
 /// About how much work with messages follows from the requests of one group's turn, and from one timer.
 const AFTER_REQUESTS: u64 = 8;
 const AFTER_TIMER: u64 = 4;
+/// Requests count for more while a timer is late by a whole heartbeat interval, because each group that they wake needs heartbeats too.
+const AFTER_LATE_REQUESTS: u64 = 8 * AFTER_REQUESTS;
 /// So much of that work is caused in a turn however far the node is behind, unless the [`Throttle`] allows less. A flood of messages then stops nothing.
 const LEAST: u64 = WORK / 4;
 /// After a turn with so many messages, a node is *busy* for so long. Its leaders then send no message only to report a commit, so
@@ -200,7 +203,9 @@ impl<S: Service> Driver<S> {
         self.backlog.throttle.begin(self.now.mono, self.settings.election_timeout);
         let room = self.backlog.throttle.share_of(WORK).min(if left > 0 { WORK } else { LEAST });
         let mut left = WORK;
-        for _ in 0..room / AFTER_REQUESTS {
+        let missed = self.now.mono.before(self.settings.election_timeout.divided(3));
+        let is_late = self.node.deadline().is_some_and(|at| at < missed);
+        for _ in 0..room.div_ceil(if is_late { AFTER_LATE_REQUESTS } else { AFTER_REQUESTS }) {
             let Some((group, budget)) = self.backlog.requests.turns.turn().filter(|_| left > 0)
             else {
                 break;

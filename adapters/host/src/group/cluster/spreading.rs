@@ -14,8 +14,8 @@ use quorate::time::{Instant, Span};
 
 /// How long a node must have run before it gets leaders. One that crashes again and again would otherwise stop their groups each time.
 pub(super) const STEADY: Span = Span::secs(5);
-/// How many groups a node hands over at once, and the pause before the next ones.
-const AT_ONCE: usize = 32;
+/// How many groups a node hands over at once unless it is overloaded, and the pause before the next ones.
+const AT_ONCE: u64 = 32;
 const PAUSE: Span = Span::millis(50);
 /// The pause after a home could not take its group.
 const AGAIN: Span = Span::secs(1);
@@ -66,13 +66,13 @@ impl<S: Service> Driver<S> {
         if self.spreading.next_at.is_none_or(|at| at > now) {
             return;
         }
-        let mut left = AT_ONCE;
+        let mut left = self.backlog.throttle.share_of(AT_ONCE);
         for group in
             Vec::from_iter(self.spreading.owed.iter().filter(|it| *it.1 <= now).map(|it| *it.0))
         {
             if left > 0 {
                 self.spreading.owed.remove(&group);
-                left -= usize::from(self.hand_home(group, io));
+                left -= u64::from(self.hand_home(group, io));
             }
         }
         self.spreading.next_at =

@@ -290,8 +290,8 @@ impl<S: Service> Driver<S> {
             }
             self.step(Input::Tick, io);
         }
-        let has_timers = self.node.deadline().is_some_and(|at| at <= now.mono);
-        self.backlog.throttle.end(has_timers || !self.backlog.is_empty());
+        let due = if self.backlog.is_empty() { self.node.deadline() } else { Some(now.mono) };
+        self.backlog.throttle.end(now.mono, due);
         if std::mem::take(&mut self.has_lost_node) {
             self.wake_lonely_leaders(io);
         }
