@@ -3,7 +3,7 @@
 #[cfg(feature = "swarm")]
 pub use crate::nodes::{data_folder::DataFolder, event_loop::EventLoop};
 
-/// Whether `QUORATE_THOROUGH` is set, as it is in `.ci/run`. Only a thorough search must reach every situation.
+/// Whether `QUORATE_THOROUGH` is set, as it is in `.ci/run all`. Only a thorough search must reach every situation.
 #[must_use]
 pub fn is_thorough() -> bool {
     std::env::var_os("QUORATE_THOROUGH").is_some()
