@@ -48,7 +48,7 @@ impl Throttle {
         }
     }
 
-    /// Ends the turn that began `now`. The next work is due at this time.
+    /// Ends the turn that began `now`. `due` is when the node has work again.
     pub(super) fn end(&mut self, now: Instant, due: Option<Instant>) {
         self.busy_since = due.map(|at| at.max(now));
     }
