@@ -172,3 +172,32 @@ fn groups_keep_their_leaders_although_every_turn_is_slow() {
 fn groups_keep_their_leaders_although_turn_times_vary() {
     expect_leaders_beside_a_dead_node(&[1, 30, 1, 30, 30]);
 }
+
+/// Slow turns in a row bring the share down to its least, although the messages cost little.
+#[test]
+fn groups_keep_their_leaders_although_slow_turns_come_in_series() {
+    let fixed_costs = &[1, 1, 1, 1, 1, 40, 40, 40, 40];
+    let mut it = SlowSite { cost: 2, fixed_costs, running: NODES - 1, ..SlowSite::new() };
+    it.turns = [0, 1, 2, 3, 4];
+    it.run(3_000);
+    it.load(1_000);
+    it.run(2_000);
+    for _ in 0..20 {
+        it.run(100);
+        assert!(it.has_all_leaders());
+    }
+}
+
+#[test]
+fn groups_quiesce_although_messages_are_cheap_at_times() {
+    let mut it = SlowSite::new();
+    it.ask_at = (1..=MANY).map(|it| (GroupId::new(it), 0)).collect();
+    assert!((1..400).any(|tenth| {
+        it.cost = if tenth % 10 == 0 { 10 } else { 200 };
+        it.run(100);
+        if tenth == 30 {
+            it.ask_at.clear();
+        }
+        tenth > 30 && it.quiesced() == MANY
+    }));
+}

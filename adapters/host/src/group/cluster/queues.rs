@@ -190,6 +190,7 @@ impl<S: Service> Driver<S> {
 
     /// Lets the groups that have something to do take turns. Returns how many timers may be handled after that.
     pub(super) fn work(&mut self, io: &mut impl Io) -> u64 {
+        self.backlog.throttle.begin(self.now.mono, self.settings.election_timeout);
         if self.backlog.messages.count >= BUSY {
             self.backlog.busy_until = self.now.mono.after(BUSY_FOR);
         }
@@ -200,10 +201,10 @@ impl<S: Service> Driver<S> {
             self.backlog.messages.turns.spent(group, spent, has_more);
             left = left.saturating_sub(spent.max(1));
         }
-        self.backlog.throttle.begin(self.now.mono, self.settings.election_timeout);
-        let room = self.backlog.throttle.share_of(WORK).min(if left > 0 { WORK } else { LEAST });
+        let most = if left > 0 { WORK } else { LEAST };
+        let room = self.backlog.throttle.share_of(WORK).min(most);
         let mut left = WORK;
-        let missed = self.now.mono.before(self.settings.election_timeout.divided(3));
+        let missed = self.now.mono.before(self.settings.heartbeat());
         let is_late = self.node.deadline().is_some_and(|at| at < missed);
         for _ in 0..room.div_ceil(if is_late { AFTER_LATE_REQUESTS } else { AFTER_REQUESTS }) {
             let Some((group, budget)) = self.backlog.requests.turns.turn().filter(|_| left > 0)
@@ -214,7 +215,9 @@ impl<S: Service> Driver<S> {
             self.backlog.requests.turns.spent(group, spent, has_more);
             left = left.saturating_sub(spent);
         }
-        room / AFTER_TIMER
+        // Beside a dead node the groups cannot quiesce, so they need their heartbeats even after the requests have ended.
+        let least = if self.silent.is_empty() { 0 } else { self.backlog.throttle.least_timers() };
+        least.clamp(room / AFTER_TIMER, most / AFTER_TIMER)
     }
 
     /// Returns the cost, and whether messages are left.
@@ -226,6 +229,7 @@ impl<S: Service> Driver<S> {
             let (is_current, is_last) =
                 (it.epoch == Some(arrived.epoch), it.queues.messages.is_empty());
             self.backlog.messages.count -= 1;
+            self.backlog.throttle.count(1);
             // The node may have been replaced while its message waited.
             if self.is_present(arrived.from, arrived.incarnation) {
                 self.receive(group, &arrived, is_current, io);

@@ -177,7 +177,7 @@ impl<S: Service> Settings<S> {
                 seed: Rng::new(self.seed ^ group.number()).draw(),
                 election_timeout: self.election_timeout,
                 // A group that gets a command every 100 ms would otherwise send as many heartbeats as appends.
-                heartbeat: self.election_timeout.divided(3),
+                heartbeat: self.heartbeat(),
                 clock_drift: None,
                 promotion_lag: Some(self.limits.batch as u32),
                 rests: true,
@@ -205,6 +205,11 @@ impl<S: Service> Settings<S> {
             && !S::IS_DETACHED
             && replica.state().service().is_some_and(|it| it.frozen().is_some());
         Ok(if freezes { replica.freezing() } else { replica }.with_reserve())
+    }
+
+    /// The interval between the heartbeats of a leader.
+    pub(super) const fn heartbeat(&self) -> Span {
+        self.election_timeout.divided(3)
     }
 }
 

@@ -73,6 +73,7 @@ impl<S: Service> Driver<S> {
     ) {
         let now = self.now.mono;
         if let replica::Output::Send { to, header } = output {
+            self.backlog.throttle.count(to.len() as u64);
             return self.send(group, to, header);
         }
         let Some(mut member) = self.member(group, io) else { return };
