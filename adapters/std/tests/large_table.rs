@@ -1,4 +1,4 @@
-//! Measures how much the snapshots of a million leases delay commands.
+//! Measures how much the snapshots of a million leases delay commands, and how much memory such a node takes.
 
 #[path = "../../host/tests/ports/mod.rs"]
 mod ports;
@@ -49,10 +49,18 @@ fn figure(address: &str, name: &str) -> u64 {
     figures.lines().find_map(|it| it.strip_prefix(name)?.strip_prefix(' ')?.parse().ok()).unwrap()
 }
 
+/// A third of this process's memory, because it runs three nodes.
+fn megabytes_of_a_node(field: &str) -> u64 {
+    let status = std::fs::read_to_string("/proc/self/status").expect("this needs Linux");
+    let value = status.lines().find_map(|it| it.strip_prefix(field)?.strip_suffix("kB")).unwrap();
+    value.trim().parse::<u64>().unwrap() * 1_024 / 3_000_000
+}
+
 #[test]
 #[ignore = "a measurement, for a release build on an idle machine"]
 fn how_much_a_snapshot_of_a_million_leases_delays_commands() {
-    let (folder, table) = (tempfile::tempdir().unwrap(), full_table());
+    let (folder, mut bytes) = (tempfile::tempdir().unwrap(), Vec::new());
+    full_table().snapshot(&mut bytes).unwrap();
     let addresses = Vec::from_iter(free_addresses(3).iter().map(ToString::to_string));
     let setup =
         (1..).zip(&addresses).fold(GroupSetup::new(), |it, (id, address)| it.member(id, address));
@@ -61,12 +69,12 @@ fn how_much_a_snapshot_of_a_million_leases_delays_commands() {
             let config = setup.node(id, folder.path().join(id.to_string())).build().unwrap();
             let ServerConfig::Raft(config, settings) = config else { panic!("it is a Raft node") };
             // No node shares its memory with another.
-            let (mut own, mut bytes) = (quorate_host::service::lease::table(), Vec::new());
-            table.snapshot(&mut bytes).unwrap();
+            let mut own = quorate_host::service::lease::table();
             own.restore(&bytes).unwrap();
             (config, settings, own)
         })
         .map(|(config, settings, own)| Node::run(Builder::raft(config, settings, own)).unwrap());
+    drop(bytes);
     // It is odd while any node makes a snapshot.
     let (phase, is_over) = (AtomicU64::new(0), AtomicBool::new(false));
     let renew = |first: u64| {
@@ -119,6 +127,8 @@ fn how_much_a_snapshot_of_a_million_leases_delays_commands() {
         figure(&addresses[0], "state_bytes") / 1_000_000,
         during.div_duration_f64(without)
     );
+    let [last, peak] = ["VmRSS:", "VmHWM:"].map(megabytes_of_a_node);
+    println!("memory of a node: {last} MB at the end, {peak} MB at the peak");
     assert_eq!(all("elections_started"), elections);
     assert!(during <= 2 * without);
 }
