@@ -41,6 +41,7 @@ files() { # files GROUP NODE...
             esac
         done
         case $group in council | hybrid | liars) printf '[[client]]\nid = 1\nkey = "%s"\n' "$("$program" council key "$group/ann")" ;; esac
+        [ "$group" != council ] || printf '[[client]]\nid = 2\nkey = "%s"\n' "$("$program" council key council/bob)"
         case $group in hybrid | liars) echo 'holder = "ann"' ;; esac
     } >"$group/members"
     for n; do

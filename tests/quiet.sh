@@ -24,7 +24,8 @@ PYTHON
 load() { # load KIND: writes, reads and critical commands side by side, in random groups. Each must succeed.
     local kind=$1 end=$((SECONDS + half)) plain="--nodes $(at "$1" 1)" signed="--council $1/1.toml --key $1/ann" groups=1 words all=()
     case $kind in cluster | liars) groups=10 ;; council) plain=$signed ;; esac
-    all=("lease acquire ownN --holder ann --for 2s $plain" "lease list $plain")
+    # Each loop has a client ID of its own, as docs/byzantine.md advises.
+    all=("lease acquire ownN --holder ann --for 2s $plain" "lease list ${plain/%ann/bob}")
     [ "$kind" = council ] || all+=("data add visits 1 $plain")
     case $kind in hybrid | liars) all+=("lease acquire dbN --holder ann --for 2s $signed") ;; esac
     for words in "${all[@]}"; do
