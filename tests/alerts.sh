@@ -4,7 +4,7 @@
 # All of them must pass `promtool check metrics`. The last line is `alerts: ok`.
 #
 #   tests/alerts.sh PROGRAM              such as target/release/quorate
-#   tests/alerts.sh PROGRAM SECONDS      runs each kind of node so long instead, half idle and half under mixed load.
+#   tests/alerts.sh PROGRAM SECONDS      instead lets all kinds of node idle for half of this time, and then loads each for as long.
 #                                        No node may log a warning, and no alert may fire on the metrics of that time.
 set -euo pipefail
 program=$(realpath "$1") rules=$(realpath "$(dirname "$0")/../packaging/alerts.yml") home=$(mktemp -d)

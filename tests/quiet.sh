@@ -37,7 +37,7 @@ load() { # load KIND: writes, reads and critical commands side by side, in rando
     wait
 }
 
-# All kinds run side by side, because they wait most of the time.
+# All kinds idle side by side. Their loads take turns, because together these saturate two slow cores.
 kinds=${KINDS:-raft council hybrid cluster liars} loading=()
 nodes_of() { nodes=(1 2 3 4); [ "$1" != council ] || nodes=(0 1 2 3); }
 for kind in $kinds; do
@@ -47,10 +47,12 @@ for kind in $kinds; do
     case $kind in cluster | liars) create $kind ;; esac
     scene "$kind has started" $kind "" "${nodes[@]}"
 done
+whole=$half
 for kind in $kinds; do
-    { sleep $half && load $kind; } & loading+=($!)
+    { sleep $whole && load $kind; } & loading+=($!)
+    whole=$((whole + half))
 done
-for ((round = 0; round < 2 * half / 5; round++)); do
+for ((round = 0; round < whole / 5; round++)); do
     sleep 5 & pause=$!
     for kind in $kinds; do
         nodes_of $kind
@@ -65,6 +67,6 @@ for kind in $kinds; do
     ! grep . $kind/failures || fail "$kind has failed commands"
     stop $kind "${nodes[@]}"
     python3 history.py "$rules" $kind >test.yml && promtool test rules test.yml >said 2>&1 || fail "$kind: $(cat said)"
-    echo "== $kind: quiet for $((2 * half)) s, with $(wc -l <$kind/done) commands"
+    echo "== $kind: quiet for $whole s, with $(wc -l <$kind/done) commands"
 done
 echo "alerts: ok"
