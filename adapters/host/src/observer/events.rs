@@ -135,10 +135,11 @@ impl EventLog {
                 let why = why_ignored(why);
                 (level, format!("ignored {times}{messages} of {}: {why}", name(from)))
             }
+            // Eviction is how the session of a client that has gone ends, so a healthy group does it all the time.
             Event::SessionEvicted { .. } => {
                 let count = self.is_due(now, (None, counter), 1)?;
                 let text = format!("client sessions were evicted to make room for others: {count}");
-                (Level::Warn, text)
+                (Level::Info, text)
             }
             Event::Overslept { late } => {
                 self.is_due(now, (None, counter), 1)?;
@@ -398,6 +399,13 @@ mod tests {
         assert_eq!((lines, figure(&log, "ignored_stale")), (1, 300));
         let next = ignore(&mut log, 2_070, 1, Ignored::Stale).unwrap();
         assert!(next.starts_with("ignored 81 messages"), "{next}");
+    }
+
+    #[test]
+    fn an_evicted_session_is_counted_and_is_no_warning() {
+        let (mut log, client) = (EventLog::default(), quorate::id::ClientId::new(1));
+        let line = log.take(at(0), Event::SessionEvicted { client }, |_| String::new());
+        assert_eq!((line.unwrap().level, figure(&log, "sessions_evicted")), (Level::Info, 1));
     }
 
     #[test]
