@@ -423,6 +423,11 @@ pub const fn session_of<C>(request: &quorate::replica::Request<C>) -> (ClientId,
     }
 }
 
+/// How a cluster refuses a request about a node that it does not have. Clients compare this text.
+pub(crate) fn no_node(node: NodeId) -> String {
+    format!("there is no node {node}; `quorate members --group 0` lists the nodes")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,10 +3,11 @@
 
 use super::session::{CLOSED, Failure, SILENT};
 use crate::wire::introduction::Description;
-use crate::wire::protocol::{Ask, Member, ReplyBody, Request};
+use crate::wire::protocol::{Ask, Member, ReplyBody, Request, no_node};
 use crate::wire::transfer::Transfer;
 use crate::wire::{connect, frame};
 use quorate::id::{GroupId, Members, NodeId, Slot};
+use quorate::membership::roster::Unfit;
 use std::time::Duration;
 
 /// The pause before a node is asked again.
@@ -32,6 +33,10 @@ pub struct AdminRequest {
     timeouts: usize,
     /// Whether the group has accepted a request to leave, so that the node is leaving.
     is_leaving: bool,
+    /// Whether the node that is being asked has just said who it is.
+    is_reached: bool,
+    /// Whether a node that runs has left the outcome of this request open.
+    has_lost_answer: bool,
     /// Whether a node may have taken the request. `None` unless the request [tells that](Self::telling_doubts).
     is_in_doubt: Option<bool>,
     outcome: Option<Result<ReplyBody<(), ()>, Failure>>,
@@ -92,6 +97,8 @@ impl AdminRequest {
             pauses,
             timeouts: 0,
             is_leaving,
+            is_reached: false,
+            has_lost_answer: false,
             is_in_doubt: None,
             outcome,
             identity,
@@ -158,7 +165,7 @@ impl AdminRequest {
                 )))
             }
             (known, other) => {
-                self.identity = known.or(other);
+                (self.identity, self.is_reached) = (known.or(other), true);
                 Ok(())
             }
         }
@@ -177,6 +184,8 @@ impl AdminRequest {
             Err(_) => false,
         };
         self.is_in_doubt = self.is_in_doubt.map(|it| it || may_be_taken);
+        self.has_lost_answer |= std::mem::take(&mut self.is_reached)
+            && matches!(said, Ok(ReplyBody::Unknown) | Err(Failure::NoAnswer { .. }));
         let why = match said {
             Ok(ReplyBody::NotLeader { leader: Some((id, address)) }) => {
                 self.resume = Some(next);
@@ -209,8 +218,9 @@ impl AdminRequest {
                 (self.is_leaving, next) = (true, self.place);
                 "is still needed by the group".to_owned()
             }
-            // The group no longer knows the node: it has left.
-            Ok(ReplyBody::Rejected(_)) if self.is_leaving => return self.end(Ok(ReplyBody::Left)),
+            Ok(ReplyBody::Rejected(text)) if self.has_left(&text) => {
+                return self.end(Ok(ReplyBody::Left));
+            }
             Ok(ReplyBody::Rejected(text)) => return self.end(Err(Failure::Refused(text))),
             Ok(answer) => return self.end(Ok(answer)),
             Err(Failure::NoAnswer { nodes, .. }) => {
@@ -232,6 +242,13 @@ impl AdminRequest {
         }
         self.pauses = next <= self.place || next >= self.given;
         self.place = next;
+    }
+
+    /// Whether a refusal means that an earlier attempt has removed the node, so that the group no longer knows it.
+    fn has_left(&self, refusal: &str) -> bool {
+        let Ask::Leave { node } = self.ask else { return false };
+        let is_unknown = refusal == Unfit::NotHere.to_string() || refusal == no_node(node);
+        self.is_leaving || self.has_lost_answer && is_unknown
     }
 
     fn end(&mut self, outcome: Result<ReplyBody<(), ()>, Failure>) {

@@ -34,6 +34,18 @@ fn led_by(address: &str) -> Result<ReplyBody<(), ()>, Failure> {
     Ok(ReplyBody::NotLeader { leader: Some((NodeId::new(7), address.to_owned())) })
 }
 
+fn described(identity: u64, is_founded: bool) -> Description {
+    Description {
+        node: MemberId { node: NodeId::new(1), incarnation: Incarnation::new(1) },
+        slot: Slot::new(0),
+        identity: Some(identity),
+        is_founded,
+        founders: Vec::new(),
+        run: Run::default(),
+        last: EntryId::ZERO,
+    }
+}
+
 fn silent() -> Result<ReplyBody<(), ()>, Failure> {
     let nodes = vec![("x".to_owned(), "did not answer".to_owned())];
     Err(Failure::NoAnswer { within: ATTEMPT, nodes })
@@ -66,21 +78,12 @@ fn nodes_are_asked_in_turn_with_a_pause_between_rounds_and_a_named_leader_next()
 
 #[test]
 fn nodes_of_another_group_are_not_asked_to_change_it() {
-    let node = |identity, is_founded| Description {
-        node: MemberId { node: NodeId::new(1), incarnation: Incarnation::new(1) },
-        slot: Slot::new(0),
-        identity: Some(identity),
-        is_founded,
-        founders: Vec::new(),
-        run: Run::default(),
-        last: EntryId::ZERO,
-    };
     let mut request = leave(&nodes(&["a", "b"]), NodeId::new(1), LONG);
     assert!(request.is_change() && !members(&[], LONG).is_change());
-    assert_eq!(request.check(&node(1, false)), Ok(()), "this one has only a proposal");
-    assert_eq!(request.check(&node(2, true)), Ok(()));
-    assert!(request.check(&node(3, true)).is_err());
-    assert_eq!(request.check(&node(2, true)), Ok(()));
+    assert_eq!(request.check(&described(1, false)), Ok(()), "this one has only a proposal");
+    assert_eq!(request.check(&described(2, true)), Ok(()));
+    assert!(request.check(&described(3, true)).is_err());
+    assert_eq!(request.check(&described(2, true)), Ok(()));
 }
 
 #[test]
@@ -120,6 +123,27 @@ fn leaving_is_done_when_the_node_has_left_or_is_no_longer_known() {
     let mut request = leave(&nodes(&["a"]), NodeId::new(1), LONG);
     request.hear(gone());
     assert!(outcome(&mut request, LONG).is_err(), "it never was a member");
+}
+
+#[test]
+fn a_removal_whose_answer_is_lost_succeeds_once_the_node_is_gone() {
+    let node = NodeId::new(3);
+    let succeeds = |is_reached: bool, first, refusal: &str| {
+        let mut request = leave(&nodes(&["a", "b"]), node, LONG);
+        if is_reached {
+            request.check(&described(1, true)).unwrap();
+        }
+        request.hear(first);
+        request.hear(Ok(ReplyBody::Rejected(refusal.to_owned())));
+        outcome(&mut request, Duration::ZERO).is_ok()
+    };
+    for gone in [quorate::Refused::Unfit(Unfit::NotHere).to_string(), no_node(node)] {
+        assert!(succeeds(true, silent(), &gone));
+        assert!(succeeds(true, Ok(ReplyBody::Unknown), &gone));
+        assert!(!succeeds(false, silent(), &gone), "a dead node does not hide a mistyped ID");
+        assert!(!succeeds(true, led_by("b"), &gone));
+    }
+    assert!(!succeeds(true, silent(), &Unfit::LastMember.to_string()), "the node is still there");
 }
 
 #[test]

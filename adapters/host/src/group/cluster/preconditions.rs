@@ -11,17 +11,12 @@ use super::state::{OneOf, RequestOf};
 use crate::config::cluster::NODES;
 use crate::group::running::{self, Prospect};
 use crate::service::Service;
-use crate::wire::protocol::Ask;
-use crate::wire::protocol::ReplyBody;
+use crate::wire::protocol::{Ask, ReplyBody, no_node};
 use quorate::id::NodeId;
 use quorate::replica::Request::Command as Submitted;
 
 pub(super) const NO_MAP: &str =
     "this needs rules 6; `quorate status --group 0` shows which node holds them back";
-
-fn no_node(node: NodeId) -> String {
-    format!("there is no node {node}; `quorate members --group 0` lists the nodes")
-}
 
 impl<S: Service> Driver<S> {
     /// Why a request to the directory must not be submitted. A forced replacement becomes a plain one, which every program reads.
