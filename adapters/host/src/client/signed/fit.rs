@@ -2,6 +2,7 @@
 //!
 //! Members tell their interface with their status. Until `f + 1` of them have told one that fits, the client asks for it in front of each
 //! request, which costs no round trip. It gives a request up when `f + 1` have told one that does not fit, so liars alone refuse nothing.
+//! A command waits for the numbers of `f + 1` members whose commands fit, so liars alone let nothing through.
 
 use super::{Call, Caller};
 use crate::group::council::status;
@@ -10,7 +11,7 @@ use crate::service::application::shape::Interface;
 use crate::signing::{Reply, Request};
 use quorate::Position;
 use quorate::client::broadcast::{Answer, Kind, Outcome};
-use quorate::id::{Digest, Members};
+use quorate::id::{Digest, Members, Slot};
 use quorate::quorum;
 use std::sync::Arc;
 
@@ -23,6 +24,8 @@ pub(super) struct Doubt {
     /// The name of the question.
     question: Option<Digest>,
     fitting: Members,
+    /// Their commands fit, and perhaps their queries do not.
+    taking_commands: Members,
     refusing: Members,
 }
 
@@ -31,6 +34,12 @@ impl Caller {
     #[must_use]
     pub(crate) fn checking(self, is_of_application: bool) -> Self {
         Self { doubt: is_of_application.then(Doubt::default), ..self }
+    }
+
+    /// Whether a member's answer to the question for the last number counts. It may be left over from a request that was given up,
+    /// and then it arrives before the member's interface.
+    pub(super) fn takes_commands(&self, member: Slot) -> bool {
+        self.doubt.as_ref().is_none_or(|it| it.taking_commands.contains(member))
     }
 
     pub(super) fn ask_for_interface(&mut self, out: &mut Vec<Call>) {
@@ -58,6 +67,9 @@ impl Caller {
             *all = all.with(reply.from).shared(self.group.members);
             all.len() > quorum::liars(self.group.members.len())
         };
+        if misfit.of(true).is_none() {
+            doubt.taking_commands = doubt.taking_commands.with(reply.from);
+        }
         if misfit.is_none() {
             return are_enough(&mut doubt.fitting).then(|| self.doubt = None);
         }

@@ -35,6 +35,8 @@ pub(crate) mod batch;
 pub(crate) mod fit;
 mod replies;
 mod sharing;
+#[cfg(test)]
+mod tests;
 
 use crate::config::council::Config;
 use crate::group::council::Said;
@@ -345,7 +347,12 @@ impl Caller {
                 self.adopt_last_number();
                 self.send_anew(now, out);
             }
-            Some(None) => self.step(now, Input::Tick, out),
+            Some(None) => {
+                if self.machine.deadline().is_some_and(|at| now.mono >= at) {
+                    self.ask_for_interface(out);
+                }
+                self.step(now, Input::Tick, out);
+            }
             _ => {}
         }
     }

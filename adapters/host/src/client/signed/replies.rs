@@ -71,7 +71,11 @@ impl Caller {
         let (kind, question) = (pending.kind, pending.numbered_at.is_some());
         let is_of_log = reads_the_log(&pending.command);
         let Some((signed, name)) = pending.signed.as_ref().filter(|_| !question) else {
-            if question && reply.is_stale && reply.sequence == self.number_of_question() {
+            if question
+                && reply.is_stale
+                && reply.sequence == self.number_of_question()
+                && self.takes_commands(reply.from)
+            {
                 let name = self.question().map(|it| self.group.verifier.name_of(&it));
                 self.note_refusal(now, reply, name, out);
             }
