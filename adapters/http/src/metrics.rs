@@ -15,8 +15,10 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::{Registry, Unit};
 use quorate_host::wire::protocol::Status;
+use quorate_tokio::__private::call;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long the node has to answer.
@@ -28,7 +30,12 @@ pub(crate) async fn show(State(gateway): State<Gateway>, request: HeaderMap) -> 
 
 async fn look(gateway: &Gateway) -> Node {
     let is_ready = readiness(gateway).await.is_ok();
-    let status = gateway.asker.status(&gateway.node, gateway.group, PATIENCE).await;
+    let mut status = gateway.asker.status(&gateway.node, gateway.group, PATIENCE).await;
+    if status.as_ref().is_ok_and(|it| it.leader.is_none()) {
+        // The group may be between two epochs.
+        let probe = Arc::clone(&gateway.probe);
+        status = call(move || probe.status()).await.or(status);
+    }
     let figures = match status {
         Ok(_) => figures(&gateway.asker, &gateway.node, gateway.group).await,
         Err(_) => BTreeMap::new(),

@@ -12,7 +12,7 @@ use crate::wire::census::Census;
 use crate::wire::diagnostics::{CENSUS, CONFIRM, EPOCH, FIGURES, READY, named_in, request_under};
 use crate::wire::frame;
 use crate::wire::protocol::{Ask, Member, ReplyBody, Status};
-use quorate::id::GroupId;
+use quorate::id::{GroupId, Term};
 use quorate::quorum::{correct, majority};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
@@ -29,6 +29,8 @@ const CHECK: Duration = Duration::from_secs(6);
 const HEARD: Duration = Duration::from_secs(1);
 /// How long the nodes of a cluster have to answer before it matters which of them lead.
 const PROMPT: Duration = Duration::from_millis(250);
+/// How long a node of a hybrid group has to learn the leader of the next epoch.
+const NEXT_EPOCH: Duration = Duration::from_millis(500);
 /// The first and the longest pause before a node is asked again.
 const PAUSES: [Duration; 2] = [Duration::from_millis(5), Duration::from_millis(400)];
 /// The most committed entries that a ready node may have left to apply.
@@ -153,8 +155,18 @@ impl Probe {
         self.send(address, request_under(number, self.target.group), within)
     }
 
-    fn status(&self) -> Result<Status, Failure> {
-        status_in(self.send(self.node(), request(self.target.group, Ask::Status), PATIENCE)?)
+    /// The status of the node. A healthy hybrid group has no leader between two epochs, so this call waits for the next one.
+    pub fn status(&self) -> Result<Status, Failure> {
+        let began = Instant::now();
+        loop {
+            let question = request(self.target.group, Ask::Status);
+            let status = status_in(self.send(self.node(), question, PATIENCE)?)?;
+            let has_epochs = Term::new(status.term).epoch() > 0;
+            if status.leader.is_some() || !has_epochs || began.elapsed() >= NEXT_EPOCH {
+                return Ok(status);
+            }
+            thread::sleep(PAUSES[0] + began.elapsed() / 8);
+        }
     }
 
     fn members(&self) -> Option<Vec<Member>> {
@@ -376,5 +388,37 @@ fn settled(ask: impl Fn() -> Readiness) -> Verdict {
             Readiness::Ready => return Ok(()),
         }
         pause = longest.min(pause * 2);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::group::raft_member::status_without_replica;
+    use std::cell::Cell;
+
+    thread_local! {
+        /// The term of the node, and how many more of its answers name no leader.
+        static NODE: Cell<(u64, u32)> = Cell::default();
+    }
+
+    fn is_ready(term: Term, leaderless_answers: u32) -> bool {
+        NODE.set((term.number(), leaderless_answers));
+        let (nodes, identity, known, monitor) = Default::default();
+        let target = Target { nodes, group: GroupId::new(1), identity, known, monitor };
+        let probe = Probe::new(target, |_, _, group, _, _, _| {
+            let (term, left) = NODE.get();
+            NODE.set((term, left.saturating_sub(1)));
+            let (role, leader) = ("follower".to_owned(), (left == 0).then_some(2));
+            Ok(ReplyBody::Status(Status { role, term, leader, ..status_without_replica(1, group) }))
+        });
+        probe.own_readiness() == Readiness::Ready
+    }
+
+    #[test]
+    fn a_node_stays_ready_between_two_epochs() {
+        assert!(is_ready(Term::of_epoch(7), 2));
+        assert!(!is_ready(Term::of_epoch(7), u32::MAX), "it is cut off");
+        assert!(!is_ready(Term::new(7), 2), "a Raft group has lost its leader");
     }
 }
