@@ -35,10 +35,11 @@ load() { # load KIND: writes, reads and critical commands side by side, in rando
         done &
     done
     wait
+    touch "$kind/loaded"
 }
 
 # All kinds idle side by side. Their loads take turns, because together these saturate two slow cores.
-kinds=${KINDS:-raft council hybrid cluster liars} loading=()
+kinds=${KINDS:-raft council hybrid cluster liars}
 nodes_of() { nodes=(1 2 3 4); [ "$1" != council ] || nodes=(0 1 2 3); }
 for kind in $kinds; do
     nodes_of $kind
@@ -49,7 +50,7 @@ for kind in $kinds; do
 done
 whole=$half
 for kind in $kinds; do
-    { sleep $whole && load $kind; } & loading+=($!)
+    { sleep $whole && load $kind; } &
     whole=$((whole + half))
 done
 for ((round = 0; round < whole / 5; round++)); do
@@ -60,13 +61,16 @@ for ((round = 0; round < whole / 5; round++)); do
     done
     wait $pause
 done
-wait "${loading[@]}"
+faults=
 for kind in $kinds; do
     nodes_of $kind
-    ! grep -hE ' (WARN|ERROR) ' $kind/*.log || fail "$kind has warned"
-    ! grep . $kind/failures || fail "$kind has failed commands"
+    # After so many processes Bash may have forgotten that of the load, so `wait` would not work.
+    timeout 60 sh -c "until [ -e $kind/loaded ]; do sleep 1; done" || fail "the load of $kind does not end"
+    ! grep -hE ' (WARN|ERROR) ' $kind/*.log || faults+="$kind has warned. "
+    ! grep . $kind/failures || faults+="$kind has failed commands. "
     stop $kind "${nodes[@]}"
-    python3 history.py "$rules" $kind >test.yml && promtool test rules test.yml >said 2>&1 || fail "$kind: $(cat said)"
-    echo "== $kind: quiet for $whole s, with $(wc -l <$kind/done) commands"
+    python3 history.py "$rules" $kind >test.yml && promtool test rules test.yml >said 2>&1 || faults+="$kind: $(cat said) "
+    echo "== $kind: ran for $whole s, with $(wc -l <$kind/done) commands"
 done
+[ -z "$faults" ] || fail "$faults"
 echo "alerts: ok"
