@@ -55,7 +55,10 @@ impl Leadership {
                 let silence = silence(slot, heard)?;
                 let text =
                     format!("{}, the leader of term {term}, is silent for {silence}", name(slot));
-                Some(Line::new(Level::Warn, text).in_term(term).because("leader_silent"))
+                // Each critical command ends a term, also when the leader is only a little late.
+                let is_in_time = term.epoch() > 0 && now.since(heard) < timeout;
+                let level = if is_in_time { Level::Info } else { Level::Warn };
+                Some(Line::new(level, text).in_term(term).because("leader_silent"))
             });
             self.was_silent = line.is_some();
             return (false, line);
@@ -158,6 +161,16 @@ mod tests {
             change(&mut it, 6_010, Some((1, 6)), 0),
             "node 1 leads in term 6; node 2 led before"
         );
+    }
+
+    #[test]
+    fn the_end_of_an_epoch_is_a_warning_only_after_an_election_timeout() {
+        for (silence, level) in [(149, Level::Info), (150, Level::Warn)] {
+            let mut it = Leadership::default();
+            change(&mut it, 0, Some((3, Term::of_epoch(4).number() + 1)), 0);
+            let line = it.change(at(silence), None, Some(at(0)), (Slot::new(0), TIMEOUT), name).1;
+            assert_eq!(line.unwrap().level, level);
+        }
     }
 
     #[test]
