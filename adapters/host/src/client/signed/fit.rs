@@ -2,7 +2,7 @@
 //!
 //! Members tell their interface with their status. Until `f + 1` of them have told one that fits, the client asks for it in front of each
 //! request, which costs no round trip. It gives a request up when `f + 1` have told one that does not fit, so liars alone refuse nothing.
-//! A command waits for the numbers of `f + 1` members whose commands fit, so liars alone let nothing through.
+//! Meanwhile a member's last number and its answer to a read count only if the request fits it, so liars alone let nothing through.
 
 use super::{Call, Caller};
 use crate::group::council::status;
@@ -24,8 +24,8 @@ pub(super) struct Doubt {
     /// The name of the question.
     question: Option<Digest>,
     fitting: Members,
-    /// Their commands fit, and perhaps their queries do not.
-    taking_commands: Members,
+    /// The present request fits these members, and perhaps other kinds of request do not.
+    accepting: Members,
     refusing: Members,
 }
 
@@ -36,10 +36,20 @@ impl Caller {
         Self { doubt: is_of_application.then(Doubt::default), ..self }
     }
 
-    /// Whether a member's answer to the question for the last number counts. It may be left over from a request that was given up,
-    /// and then it arrives before the member's interface.
-    pub(super) fn takes_commands(&self, member: Slot) -> bool {
-        self.doubt.as_ref().is_none_or(|it| it.taking_commands.contains(member))
+    /// Whether the present request is known to fit this member.
+    pub(super) fn fits(&self, member: Slot) -> bool {
+        self.doubt.as_ref().is_none_or(|it| it.accepting.contains(member))
+    }
+
+    /// How many such members have told the last number. The numbers of others may be left over from a request that was given up.
+    pub(super) fn numbers_told(&self) -> usize {
+        self.pending.iter().flat_map(|it| it.refusals.keys()).filter(|it| self.fits(**it)).count()
+    }
+
+    /// Forgets what the members have told, unless it has ended the doubt, and asks them again.
+    pub(super) fn renew_doubt(&mut self, out: &mut Vec<Call>) {
+        self.doubt = self.doubt.take().map(|_| Doubt::default());
+        self.ask_for_interface(out);
     }
 
     pub(super) fn ask_for_interface(&mut self, out: &mut Vec<Call>) {
@@ -67,8 +77,8 @@ impl Caller {
             *all = all.with(reply.from).shared(self.group.members);
             all.len() > quorum::liars(self.group.members.len())
         };
-        if misfit.of(true).is_none() {
-            doubt.taking_commands = doubt.taking_commands.with(reply.from);
+        if self.pending.as_ref().is_some_and(|it| misfit.of(it.kind == Kind::Command).is_none()) {
+            doubt.accepting = doubt.accepting.with(reply.from);
         }
         if misfit.is_none() {
             return are_enough(&mut doubt.fitting).then(|| self.doubt = None);

@@ -234,6 +234,7 @@ impl Caller {
         let (keys, give_up) = (Arc::clone(&self.group.keys), self.group.give_up);
         // No new member has accepted shared signatures yet, so the request is signed alone.
         self.group = Self::new(config, keys, self.client, 0, give_up, 0)?.group;
+        self.renew_doubt(out);
         let Some(pending) = &mut self.pending else { return Ok(()) };
         pending.refusals.clear();
         if let Some((_, sequence)) = pending.unsigned {
@@ -270,8 +271,8 @@ impl Caller {
 
     /// Asks for the last number again, if a command must wait for more answers. Returns whether it has.
     fn insist(&mut self, now: Now, out: &mut Vec<Call>) -> bool {
-        let liars = quorum::liars(self.group.members.len());
-        let waits = |it: &&mut Pending| it.refusals.len() <= liars && now.mono < it.give_up_at;
+        let are_few = self.numbers_told() <= quorum::liars(self.group.members.len());
+        let waits = |it: &&mut Pending| are_few && now.mono < it.give_up_at;
         let insists = self.insists || self.doubt.is_some();
         let Some(pending) = self.pending.as_mut().filter(waits).filter(|_| insists) else {
             return false;
@@ -296,8 +297,7 @@ impl Caller {
             return false;
         }
         self.ask_for_support(now.mono, out);
-        self.doubt = self.doubt.take().map(|_| fit::Doubt::default());
-        self.ask_for_interface(out);
+        self.renew_doubt(out);
         let tail = self.rng.draw().to_le_bytes();
         let room = MOST_COMMAND.saturating_sub(asked.len());
         let command: Vec<u8> = asked.iter().chain(tail.iter().take(room)).copied().collect();

@@ -71,11 +71,7 @@ impl Caller {
         let (kind, question) = (pending.kind, pending.numbered_at.is_some());
         let is_of_log = reads_the_log(&pending.command);
         let Some((signed, name)) = pending.signed.as_ref().filter(|_| !question) else {
-            if question
-                && reply.is_stale
-                && reply.sequence == self.number_of_question()
-                && self.takes_commands(reply.from)
-            {
+            if question && reply.is_stale && reply.sequence == self.number_of_question() {
                 let name = self.question().map(|it| self.group.verifier.name_of(&it));
                 self.note_refusal(now, reply, name, out);
             }
@@ -123,6 +119,10 @@ impl Caller {
         if reply.entry.index < self.seen && !self.reads_the_log() {
             return;
         }
+        let is_read = self.pending.as_ref().is_some_and(|it| it.kind != Kind::Command);
+        if is_read && !self.fits(reply.from) {
+            return;
+        }
         let at = Position { entry: reply.entry, stamp: reply.stamp };
         let answer = Answer { at, answer: reply.result.get(..length).unwrap_or_default().to_vec() };
         self.step(now, Input::Reply { from: reply.from, sequence: reply.sequence, answer }, out);
@@ -164,7 +164,7 @@ impl Caller {
         pending.refusals.insert(reply.from, refusal);
         if pending.numbered_at.is_some() {
             // No more may answer.
-            if pending.refusals.len() >= self.group.members.len().saturating_sub(liars) {
+            if self.numbers_told() >= self.group.members.len().saturating_sub(liars) {
                 self.adopt_last_number();
                 self.send_anew(now, out);
             }
