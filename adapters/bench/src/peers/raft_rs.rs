@@ -129,6 +129,7 @@ impl Group {
     }
 
     fn settle(&mut self) {
+        #[expect(clippy::unnecessary_fold, reason = "`any` would skip the later nodes")]
         while (0..self.nodes.len()).fold(false, |any, i| self.drive(i) || any) {}
     }
 
