@@ -91,7 +91,7 @@ pub trait StateMachine {
     const MEASURES_TIME: bool = false;
 
     /// Whether the state never looks at timestamps. A [`Council`](crate::council::Council) then goes on while the civil clocks are behind
-    /// its last timestamp.
+    /// its last timestamp, and accepts a proposal however late it arrives.
     const IGNORES_TIME: bool = false;
 
     /// Whether this type only stands for a state that the host owns. A replica then applies nothing to it: see

@@ -143,6 +143,8 @@ impl<S: StateMachine> Council<S> {
         let mut pbft = Pbft::checked(config.pbft);
         if S::MEASURES_TIME {
             pbft.measure_time();
+        } else if S::IGNORES_TIME {
+            pbft.ignore_time();
         }
         Self {
             now: Instant::ORIGIN,

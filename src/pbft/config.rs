@@ -53,7 +53,8 @@ pub struct Config {
     pub resend: Span,
     /// How far the stamp of a proposal may be ahead of this member's clock. It may be behind by
     /// this and `timeout`; in a [`Council`](crate::council::Council) whose state measures time, it may be at most this before the
-    /// member learned of its requests. A member without a civil clock relies on the others: `2f + 1` members
+    /// member learned of its requests. If the state ignores time, it may have any age.
+    /// A member without a civil clock relies on the others: `2f + 1` members
     /// should have one, or the group stops when `f` of those have failed. If the state measures
     /// time, such a member proposes nothing, so its turn as primary costs a view change.
     pub max_offset: Span,

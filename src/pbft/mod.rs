@@ -178,6 +178,8 @@ pub struct Pbft {
     wall: Option<Wall>,
     /// Whether the state measures time by the stamps. See `stamps`.
     measures_time: bool,
+    /// Whether it never looks at them.
+    ignores_time: bool,
     view: View,
     view_state: ViewState,
     /// The number of the write that left for or entered the present view.
@@ -249,6 +251,7 @@ impl Pbft {
             now: Instant::ORIGIN,
             wall: None,
             measures_time: false,
+            ignores_time: false,
             view: View::ZERO,
             view_state: ViewState::Active,
             view_write: 0,

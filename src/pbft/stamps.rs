@@ -1,7 +1,8 @@
 //! Which stamps a member accepts, so that the primary cannot choose the time.
 //!
 //! Let `m` be [`max_offset`](super::Config::max_offset), by which the clocks of correct members differ at most. Every stamp is near
-//! the clocks of the members that vote for it. If the state [measures time](crate::StateMachine::MEASURES_TIME), two more rules hold:
+//! the clocks of the members that vote for it, but may be older if the state [ignores time](crate::StateMachine::IGNORES_TIME).
+//! If the state [measures time](crate::StateMachine::MEASURES_TIME), two more rules hold:
 //!
 //! 1. **No stamp is more than `m` before its requests were sent**, by the clock of some correct member. See `Pbft::allows_stamp`.
 //! 2. **No stamp is committed before the clock of some correct member has reached it.** See `Pbft::wait_for`.
@@ -29,6 +30,11 @@ impl Pbft {
     /// Applies the rules for a state that measures time. Proposals then need a [`Known`] with their payload.
     pub(crate) const fn measure_time(&mut self) {
         self.measures_time = true;
+    }
+
+    /// Accepts proposals however late they arrive, because the state never looks at stamps. Otherwise an overload would cause view changes.
+    pub(crate) const fn ignore_time(&mut self) {
+        self.ignores_time = true;
     }
 
     /// How far the primary dates its proposals ahead. If a request has outlasted a view and two views have failed, the network may be
@@ -66,7 +72,8 @@ impl Pbft {
             || instance.votes.of(Phase::Prepare).len() >= self.config.weak_quorum();
         let Some(now) = self.clock() else { return is_vouched_for() };
         let most = self.config.max_offset;
-        let is_near = stamp.since(now) <= most && now.since(stamp) <= most.plus(self.timeout());
+        let is_recent = self.ignores_time || now.since(stamp) <= most.plus(self.timeout());
+        let is_near = stamp.since(now) <= most && is_recent;
         is_near && (!self.measures_time || instance.is_timely || is_vouched_for())
     }
 

@@ -30,6 +30,18 @@ fn a_primary_dates_a_request_back_by_the_offset_of_clocks_and_no_more() {
 }
 
 #[test]
+fn only_a_state_that_ignores_time_takes_a_proposal_of_any_age() {
+    fn is_taken<const IGNORES_TIME: bool, const MEASURES_TIME: bool>() -> bool {
+        let mut group = Group::<IGNORES_TIME, MEASURES_TIME>::start();
+        group.first_ahead = -60_000_000;
+        group.send_request(&add(1, 1, 1));
+        group.member(1).state().total == 1
+    }
+    assert!(is_taken::<true, false>());
+    assert!(!is_taken::<false, false>() && !is_taken::<true, true>());
+}
+
+#[test]
 fn a_stamp_that_is_ahead_is_committed_when_the_clocks_reach_it() {
     let mut group = Timed::start();
     group.first_ahead = 240_000;
