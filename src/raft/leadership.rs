@@ -85,6 +85,8 @@ pub(super) struct Leadership {
     pub(super) lease: Lease,
     /// The group is idle and quiesced: the leader sends no heartbeats.
     pub(super) quiesced: bool,
+    /// While it is: the followers whose answers to the last round are still on their way.
+    pub(super) late: Members,
     /// The leadership transfer in progress.
     pub(super) transfer: Option<Transfer>,
     /// The progress by slot. Entries for slots that are not followers are unused.
@@ -103,6 +105,7 @@ impl Leadership {
             read_requesters: Members::NONE,
             lease: Lease::none(),
             quiesced: false,
+            late: Members::NONE,
             transfer: None,
             peers: List::new(),
         };

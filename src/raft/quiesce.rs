@@ -7,7 +7,7 @@
 //! the leader keeps no progress of its followers. After it wakes up it learns their progress as a new leader
 //! does.
 //!
-//! **What wakes a member:** every input except a tick, a completed write, or a suspicion of a member that is
+//! **What wakes a member:** every input except a tick, a completed write, a late answer to a heartbeat, or a suspicion of a member that is
 //! not the leader. A quiesced leader has no timer, so a replica that still has a change of the roster to make
 //! wakes it with a suspicion of the leader itself.
 //! - The leader then begins a round at once, and counts the time without messages against no follower.
@@ -55,8 +55,8 @@ impl Raft {
             && leading.all_have(last, self.awaited_followers())
     }
 
-    /// The followers without which the group does not quiesce. Among liars these are not the ones that have long been silent, as long as
-    /// the others are a quorum. Otherwise one node that is down would keep all groups awake, and a step costs more here.
+    /// The followers without which the group does not quiesce. Among liars these are not the ones that have long been silent, or that
+    /// hold the log and only answer late, as long as the others are a quorum. Otherwise one node that is down or slow would keep all groups awake.
     fn awaited_followers(&self) -> Members {
         let all = self.log_receivers();
         let (Role::Leader(leading), true) = (&self.role, self.has_liars()) else { return all };
@@ -66,15 +66,42 @@ impl Raft {
             .filter(|it| leading.peers.get(it.position()).is_some_and(|it| it.heard >= since))
             .collect();
         let quorums = Quorums { configuration: self.configuration(), liars: self.liars };
-        if quorums.are_in(heard.with(self.config.me)) { heard } else { all }
+        let holds_log = |it: &Slot| leading.matched(*it) == self.log.last().index;
+        let awaited = heard.minus(self.late_followers().iter().filter(holds_log).collect());
+        if quorums.are_in(awaited.with(self.config.me)) { awaited } else { all }
+    }
+
+    /// The followers that have not answered this leader's newest round.
+    pub(crate) fn late_followers(&self) -> Members {
+        let Role::Leader(leading) = &self.role else { return Members::NONE };
+        let is_late = |it: &Slot| {
+            leading.peers.get(it.position()).is_some_and(|it| it.round_heard < leading.round)
+        };
+        self.log_receivers().iter().filter(is_late).collect()
+    }
+
+    /// Whether this input only repeats that a late follower holds the log. If that woke the leader, the next answer would be late again.
+    #[cold]
+    pub(super) fn take_late_answer(&mut self, input: &Input) -> bool {
+        let Role::Leader(leading) = &mut self.role else { return false };
+        let Input::Message { from, message: Message::Matched { term, matched, round } } = *input
+        else {
+            return false;
+        };
+        let is_late = leading.late.contains(from);
+        if round == leading.round {
+            leading.late = leading.late.without(from);
+        }
+        is_late && (term, matched) == (self.term, self.log.last().index)
     }
 
     /// Quiesces the group.
     pub(super) fn quiesce<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         let (to, message) =
             (self.log_receivers(), Message::Rest { term: self.term, last: self.log.last() });
+        let late = self.late_followers();
         let Role::Leader(leading) = &mut self.role else { return };
-        leading.quiesced = true;
+        (leading.quiesced, leading.late) = (true, late);
         leading.drop_progress();
         if !to.is_empty() {
             out.push(Output::Send { to, message });

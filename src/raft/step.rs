@@ -58,6 +58,9 @@ impl Raft {
         self.check(&input)?;
         self.update_time(now, out);
         if self.is_quiesced() {
+            if self.take_late_answer(&input) {
+                return Ok(());
+            }
             self.unquiesce(&input);
         }
         match input {
