@@ -11,6 +11,13 @@ impl Raft {
         self.election_timer = self.election_timer.map(|it| it.max(now.mono));
     }
 
+    /// Replaces the election timeout, as if the running timers had begun with the new one. That is safe only without a read lease.
+    pub(crate) fn set_election_timeout(&mut self, timeout: Span) {
+        let before = core::mem::replace(&mut self.config.election_timeout, timeout);
+        self.election_timer = self.election_timer.map(|it| it.after(timeout).before(before));
+        self.promised_until = self.promised_until.after(timeout).before(before);
+    }
+
     /// Updates the time. If the timer is long overdue, this member was suspended, so it restarts the timer
     /// instead of suspecting the leader.
     pub(super) fn update_time<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {

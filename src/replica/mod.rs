@@ -316,6 +316,10 @@ impl<S: StateMachine> Replica<S> {
         self.raft.excuse_delay(now);
     }
 
+    pub(crate) fn set_election_timeout(&mut self, timeout: crate::time::Span) {
+        self.raft.set_election_timeout(timeout);
+    }
+
     pub(crate) const fn defer_commits(&mut self, defers: bool) {
         self.raft.defer_commits(defers);
     }

@@ -157,6 +157,17 @@ pub fn excuse_delay<S: StateMachine, H>(group: &mut super::Group<S, H>, now: cra
     group.replica.excuse_delay(now);
 }
 
+/// Replaces the election timeout of a running member. A group has no read lease, so its safety depends on no timeout.
+pub fn set_election_timeout<S: StateMachine, H>(group: &mut Group<S, H>, timeout: Span) {
+    group.replica.set_election_timeout(timeout);
+}
+
+/// The followers that have not answered a leader's newest heartbeat.
+#[must_use]
+pub fn late_followers(raft: &crate::raft::Raft) -> Members {
+    raft.late_followers()
+}
+
 /// Whether a member knows no leader, or one that has been silent for too long.
 #[inline]
 #[must_use]

@@ -118,6 +118,10 @@ impl<S: Service, M: Core<S>> Core<S> for Degradable<S, M> {
         self.inner.vitals(SEALED)
     }
 
+    fn configured_timeout(&self, _: Sealed) -> Span {
+        self.inner.configured_timeout(SEALED)
+    }
+
     fn is_between_epochs(&self, _: Sealed) -> bool {
         self.inner.is_between_epochs(SEALED)
     }

@@ -36,6 +36,8 @@ pub(super) enum GroupEffect<C> {
 /// A group, for a [`Driver`](crate::group::raft::driver::Driver).
 pub struct GroupCore<S: Service> {
     group: Group<S, LogHash>,
+    /// The election timeout in the configuration. That of the group is longer while its cluster is overloaded.
+    pub(super) configured_timeout: Span,
     effects: Vec<GroupEffect<S::Command>>,
     generation: Answers,
     /// The node at each slot.
@@ -107,6 +109,7 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
     pub(crate) fn new(group: Group<S, LogHash>, generation: &Generation, nodes: Vec<u64>) -> Self {
         let generation = Answers::new(generation, &nodes);
         Self {
+            configured_timeout: group.replica().raft().config().election_timeout,
             group,
             effects: Vec::new(),
             generation,
@@ -149,6 +152,10 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
 
     pub(crate) fn excuse_delay(&mut self, now: Now) {
         quorate::__private::wiring::excuse_delay(&mut self.group, now);
+    }
+
+    pub(crate) fn set_election_timeout(&mut self, timeout: Span) {
+        quorate::__private::wiring::set_election_timeout(&mut self.group, timeout);
     }
 
     pub(crate) const fn defer_commits(&mut self, defers: bool) {
@@ -253,6 +260,10 @@ impl<S: Service<Command: Codec>> Core<S> for GroupCore<S> {
 
     fn deadline(&self) -> Option<Instant> {
         self.group.deadline()
+    }
+
+    fn configured_timeout(&self, _: Sealed) -> Span {
+        self.configured_timeout
     }
 
     fn is_between_epochs(&self, _: Sealed) -> bool {

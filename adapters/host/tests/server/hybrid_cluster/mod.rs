@@ -6,12 +6,14 @@ mod clock_steps;
 mod intake;
 mod life;
 mod load;
+mod overload;
 mod restored;
 mod review;
 pub(crate) mod rig;
 mod rules;
 mod seats;
 mod signatures;
+mod slow;
 
 use crate::harness::Computer;
 use quorate_host::client::session::Failure;

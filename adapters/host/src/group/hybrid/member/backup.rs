@@ -38,10 +38,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             .iter()
             .find_map(|it| group.state_at(it))?;
         let from = (self.group.number(), driver.book().me().node.number());
-        let settings = (
-            group.members()[0].len() as u32,
-            group.replica().raft().config().election_timeout.as_millis(),
-        );
+        let settings =
+            (group.members()[0].len() as u32, driver.core().inner().configured_timeout.as_millis());
         Proof { generation: driver.core().inner().generation_bytes().to_vec(), signed }
             .with::<S>(snapshot, from, settings)
     }

@@ -62,6 +62,12 @@ pub trait Core<S: Service>: Send {
         false
     }
 
+    /// The election timeout in the configuration. That of the replica may be longer during an overload.
+    #[doc(hidden)]
+    fn configured_timeout(&self, _: Sealed) -> Span {
+        self.replica().raft().config().election_timeout
+    }
+
     /// Whether the group has removed this node, and will merge no further change of it.
     #[doc(hidden)]
     fn is_removed(&self) -> bool {

@@ -97,7 +97,13 @@ impl<S: Service, M: Core<S>, I: Io> NodeView for SingleView<'_, S, M, I> {
     fn backup(&mut self) -> (&mut Kept, impl FnOnce() -> Option<Backup>) {
         let me = self.driver.node(self.replica().raft().config().me).map_or(0, NodeId::number);
         let Driver { backup, core, group, .. } = self.driver;
-        (backup, move || Backup::of(core.replica(), (group.number(), me)))
+        let election_timeout_ms = core.configured_timeout(SEALED).as_millis();
+        (backup, move || {
+            Some(Backup {
+                election_timeout_ms,
+                ..Backup::of(core.replica(), (group.number(), me))?
+            })
+        })
     }
 
     fn reply_from_database(&mut self, to: Caller, index: Index) {

@@ -4,7 +4,7 @@
 //! 1. A group that starts, or that has a critical command or a wish while it is idle, waits in line while others work. A group that another node
 //!    has begun does not wait, but each node can begin only a limited number at a time.
 //! 2. While more than a few councils have work, their [clock](CouncilClock) runs slow by that factor. So after a
-//!    partition, all of them together sign no more than those few would.
+//!    partition, all of them together sign no more than those few would. Long [round trips](super::round_trips) slow it further.
 //! 3. Only a few groups hold an election at a time. Groups that lack too many nodes come last, because they
 //!    ask again and again.
 
@@ -64,9 +64,13 @@ pub(super) struct Gate {
     /// By the clock of the councils. If groups usually outlasted their places, more and more of them would have work.
     admitted: Places,
     width: usize,
+    /// By what factor long round trips slow the clock of the councils.
+    delay: u64,
     /// The groups that have work because of a request from another node, each with that node.
     begun: SortedMap<GroupId, Slot>,
     busy: SortedSet<GroupId>,
+    /// The groups that lack only an election. With long timeouts few of them are in line.
+    leaderless: SortedSet<GroupId>,
     clock: CouncilClock,
     now: Instant,
 }
@@ -74,16 +78,34 @@ pub(super) struct Gate {
 impl Gate {
     /// For groups with these timeouts of PBFT and of Raft.
     pub(super) fn new(now: Instant, clock: CouncilClock, [patience, timeout]: [Span; 2]) -> Self {
-        let (for_work, for_votes, begun, busy) = Default::default();
+        let (for_work, for_votes, begun, busy, leaderless) = Default::default();
         let elections =
             Places::new(Places::scaled(ELECTIONS.0, timeout), timeout.times(ELECTIONS.1));
         let admitted = Places::new(AT_ONCE, patience);
-        Self { for_work, for_votes, elections, admitted, width: 1, begun, busy, clock, now }
+        Self {
+            for_work,
+            for_votes,
+            elections,
+            admitted,
+            width: 1,
+            delay: 1,
+            begun,
+            busy,
+            leaderless,
+            clock,
+            now,
+        }
     }
 
     /// Says that the groups share signatures.
     pub(super) const fn widen(&mut self) {
         self.width = WIDE;
+    }
+
+    /// Says by what factor the election timeout is longer than the configured one. A council retransmits after about two heartbeat
+    /// intervals, so half of that factor keeps it from repeating messages that are still on their way.
+    pub(super) fn stretch(&mut self, factor: u64) {
+        (self.elections.stretch, self.delay) = (factor, (factor / 2).max(1));
     }
 
     /// Whether so many councils have work that they should save signatures rather than time.
@@ -93,7 +115,7 @@ impl Gate {
 
     /// By what factor the clock of the councils is slow, as a multiple of `FEW`.
     fn slowness(&self) -> u64 {
-        self.busy.len().max(FEW) as u64
+        self.busy.len().max(FEW) as u64 * self.delay
     }
 
     /// Call this before a council reads its clock.
@@ -126,6 +148,15 @@ impl Gate {
         }
     }
 
+    /// Notes whether a group lacks a leader that an election could give it.
+    pub(super) fn note_leaderless(&mut self, group: GroupId, is_leaderless: bool) {
+        if is_leaderless {
+            self.leaderless.insert(group);
+        } else {
+            self.leaderless.remove(&group);
+        }
+    }
+
     /// Whether a request from this node may give the group work. Otherwise it counts as lost, and a correct node sends it again. A
     /// liar could otherwise slow the clock of all councils with one wish in each group.
     pub(super) fn may_begin(&mut self, group: GroupId, node: Slot) -> bool {
@@ -155,7 +186,12 @@ impl Gate {
 
     /// Whether many groups wait for an election that they may win.
     pub(super) fn lacks_leaders(&self) -> bool {
-        self.for_votes[0].order.len() > LONG_LINE
+        self.for_votes[0].order.len().max(self.leaderless.len()) > LONG_LINE
+    }
+
+    /// How many groups wait to ask for votes.
+    pub(super) fn candidates(&self) -> usize {
+        self.for_votes.iter().map(|it| it.order.len()).sum()
     }
 
     /// Whether a group waits to ask for votes.

@@ -234,6 +234,7 @@ impl Groups {
         for group in Vec::from_iter(gone.map(|it| it.0)) {
             let Some(mut it) = self.all.remove(&group) else { continue };
             self.gate.note(group, false);
+            self.gate.note_leaderless(group, false);
             self.intake.places.note(group, || false);
             self.timers
                 .iter_mut()
@@ -334,6 +335,17 @@ impl Groups {
 
     fn is_loaded(&self) -> bool {
         self.gate.is_loaded()
+    }
+
+    /// About how many groups are not quiesced.
+    pub(super) fn awake(&self) -> usize {
+        self.timers[0].len() + self.gate.candidates()
+    }
+
+    /// Says by what factor the election timeout is longer than the configured one.
+    pub(super) fn stretch(&mut self, factor: u64) {
+        self.intake.places.stretch = factor;
+        self.gate.stretch(factor);
     }
 
     /// Call this first in each step.
@@ -482,7 +494,13 @@ impl Groups {
             requeue(queue, group, timer, at);
         }
         requeue(&mut self.awaited, group, awaits, replica.awaits(out.journal.durable));
-        self.gate.note(group, replica.member().is_some_and(|it| it.is_busy() && !it.is_cut_off()));
+        let connected = replica.member().filter(|it| !it.is_cut_off());
+        let is_busy = connected.is_some_and(AnyMember::is_busy);
+        self.gate.note(group, is_busy);
+        self.gate.note_leaderless(
+            group,
+            !is_busy && connected.is_some_and(|it| it.raft().leader().is_none()),
+        );
         if replica.may_start() || replica.member().is_some_and(AnyMember::holds_commands) {
             self.gate.for_work.join(group);
         }

@@ -44,16 +44,18 @@ impl Liveness {
         self.reached = self.reached.and(nodes);
     }
 
-    /// Returns the nodes that need a frame, and whether a node has fallen silent or has returned.
-    pub(super) fn look(&mut self, now: Instant) -> (Members, bool) {
+    /// Returns the nodes that need a frame, and whether a node has fallen silent or has returned. A `round_trip` replaces a
+    /// shorter timeout.
+    pub(super) fn look(&mut self, now: Instant, round_trip: Span) -> (Members, bool) {
         if now < self.look_at {
             return (Members::NONE, false);
         }
         // The frames of the others wait while this node does not run.
         let is_late = now.since(self.look_at) > self.timeout;
         self.look_at = now.after(self.timeout.divided(2));
-        let is_silent =
-            |it: &(&Slot, &Instant)| now.since(*it.1) > self.timeout.times(2) && !is_late;
+        let is_silent = |it: &(&Slot, &Instant)| {
+            now.since(*it.1) > self.timeout.max(round_trip).times(2) && !is_late
+        };
         let fallen = self
             .heard
             .iter()

@@ -3,6 +3,7 @@
 mod turn;
 
 use super::port::{Checked, Unchecked};
+use super::round_trips::Timing;
 use crate::config::hybrid::Config;
 use crate::group::council::{self, Heard, wire::check_rest};
 use crate::group::degraded::Merges;
@@ -64,6 +65,7 @@ pub(super) struct Allowance {
     pub(super) requests: usize,
     /// To let commands wait for this version of the application.
     pub(super) version: u32,
+    pub(super) timing: Timing,
 }
 
 /// The type of a group's state.

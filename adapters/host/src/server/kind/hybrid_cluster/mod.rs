@@ -17,6 +17,7 @@ mod places;
 mod port;
 mod replica;
 mod roll_call;
+mod round_trips;
 mod spreading;
 
 pub(in crate::server) use member::RecipeFor;
@@ -57,6 +58,7 @@ use quorate::pbft::statement::CLIENT;
 use quorate::raft::Raft;
 use quorate::time::{Instant, Span};
 use replica::Replica;
+use round_trips::PROBED;
 use std::sync::Arc;
 
 pub(in crate::server) struct HybridClusterNode {
@@ -118,8 +120,10 @@ impl HybridClusterNode {
         stored: (Directory, Records),
         (recipe, liar): (Arc<dyn Recipe>, Option<Liar>),
     ) -> Result<Self, StartError> {
-        let (port, mut out) =
-            (Port::new(&config, own.keys.clone(), secret), Outlet::new(own, liar));
+        let (port, mut out) = (
+            Port::new(&config, own.keys.clone(), secret),
+            Outlet::new(own, liar, election_timeout(&config)),
+        );
         let of_directory =
             Arc::new(RecipeFor { state: Box::new(Directory::default), merges: None });
         let groups = Groups::open(
@@ -173,6 +177,13 @@ impl HybridClusterNode {
                 self.liveness.hear(io.now.mono, node);
                 for (group, carried, bytes) in items(body) {
                     match carried {
+                        Carried::Question(number) if group == PROBED => {
+                            let answer = (PROBED, Carried::Answer(number), &[][..]);
+                            self.out.send(Members::only(node), answer, false);
+                        }
+                        Carried::Answer(number) if group == PROBED => {
+                            self.out.round_trips.hear(io.now.mono, node, number);
+                        }
                         Carried::Question(LIVES) => self.tell_lives(node),
                         Carried::Answer(LIVES) => self.hear_lives(node, bytes),
                         _ => {
@@ -257,6 +268,19 @@ impl HybridClusterNode {
         (self.searching, self.newcomer) = (Some(Searching::new(io.now.mono, config, search)), None);
     }
 
+    /// Measures the round trips to the other nodes.
+    fn probe(&mut self, now: Instant) {
+        let silent = self.liveness.silent;
+        if let Some(number) = self.out.round_trips.turn(now, self.groups.awake(), silent) {
+            self.out.send(
+                self.nodes.minus(silent),
+                (PROBED, Carried::Question(number), &[]),
+                false,
+            );
+        }
+        self.groups.stretch(self.out.round_trips.timing(|| self.nodes).stretch);
+    }
+
     /// Sends what the groups have said.
     fn flush(&mut self, io: &mut Io, pinged: Members) {
         self.liveness.reach(self.out.flush(io, pinged));
@@ -281,7 +305,9 @@ impl HybridClusterNode {
                 self.liveness.hear(io.now.mono, node);
             }
         }
-        let (pinged, has_changed) = self.liveness.look(io.now.mono);
+        let (pinged, has_changed) =
+            self.liveness.look(io.now.mono, self.out.round_trips.peak(self.nodes));
+        self.probe(io.now.mono);
         if has_changed {
             self.groups.tell_all();
         }

@@ -1,5 +1,6 @@
 //! What the replicas of a node share: its log, its frames for other nodes, and the lines for its operator.
 
+use super::round_trips::RoundTrips;
 use crate::config::hybrid::Config;
 use crate::group::hybrid_cluster::directory::DIRECTORY;
 use crate::group::hybrid_cluster::wire::{self, Item};
@@ -56,10 +57,11 @@ pub(super) struct Outlet {
     /// The nodes that are proved to lie.
     pub(super) accused: Members,
     pub(super) observer: ClusterObserver,
+    pub(super) round_trips: RoundTrips,
 }
 
 impl Outlet {
-    pub(super) fn new(own: Own, liar: Option<Liar>) -> Self {
+    pub(super) fn new(own: Own, liar: Option<Liar>, election_timeout: Span) -> Self {
         let (journal, replies, frames) = Default::default();
         Self {
             own,
@@ -70,6 +72,7 @@ impl Outlet {
             frames,
             accused: Members::NONE,
             observer: ClusterObserver::default(),
+            round_trips: RoundTrips::new(election_timeout),
         }
     }
 

@@ -8,12 +8,15 @@ pub(super) struct Places {
     pub(super) count: usize,
     /// How long a group keeps its place at most. One that gets nowhere must not stop the others.
     longest: Span,
+    /// By what factor that time is longer at present, because round trips are.
+    pub(super) stretch: u64,
+    /// Each with the time since when.
     taken: SortedMap<GroupId, Instant>,
 }
 
 impl Places {
     pub(super) const fn new(count: usize, longest: Span) -> Self {
-        Self { count, longest, taken: SortedMap::new() }
+        Self { count, longest, stretch: 1, taken: SortedMap::new() }
     }
 
     /// The count for this election timeout, if a LAN has so many. A longer timeout means longer round trips.
@@ -23,7 +26,7 @@ impl Places {
 
     pub(super) fn has_room(&mut self, now: Instant) -> bool {
         if self.taken.len() >= self.count {
-            self.taken.retain(|_, until| now < *until);
+            self.taken.retain(|_, since| now < since.after(self.longest.times(self.stretch)));
         }
         self.taken.len() < self.count
     }
@@ -33,7 +36,7 @@ impl Places {
     }
 
     pub(super) fn take(&mut self, now: Instant, group: GroupId) {
-        self.taken.insert(group, now.after(self.longest));
+        self.taken.insert(group, now);
     }
 
     /// Frees the place of a group, unless it still `needs` it.
@@ -46,6 +49,6 @@ impl Places {
     /// When to look for room again.
     pub(super) fn deadline(&self) -> Instant {
         let first = self.taken.values().min().filter(|_| self.taken.len() >= self.count);
-        first.copied().unwrap_or(Instant::ORIGIN)
+        first.map_or(Instant::ORIGIN, |it| it.after(self.longest.times(self.stretch)))
     }
 }

@@ -259,6 +259,11 @@ impl Replica {
         self.site().map_or(Some(slot), |it| it.placement.node_at(slot))
     }
 
+    fn other_nodes(&self) -> Members {
+        let others = self.member().map(|it| self.members.without(it.raft().config().me));
+        others.unwrap_or_default().iter().filter_map(|it| self.node_at(it)).collect()
+    }
+
     /// The members at these nodes.
     fn members_at(&self, nodes: Members) -> Members {
         self.members
@@ -403,6 +408,7 @@ impl Replica {
         }
         self.seek(io, out);
         let silent = if silent.is_empty() { silent } else { self.members_at(silent) };
+        let may = Allowance { timing: out.round_trips.timing(|| self.other_nodes()), ..may };
         if let Stage::Runs(member) = &mut self.stage {
             for (_, done) in
                 self.awaited.drain(..self.awaited.partition_point(|it| it.0 <= out.journal.durable))

@@ -6,6 +6,7 @@ use crate::group::hybrid::GroupHolder as _;
 use crate::group::raft::driver::Event;
 use crate::logging::{Level, Line};
 use crate::service::Service;
+use quorate::__private::wiring::late_followers;
 use quorate::codec::Codec;
 use quorate::id::{GroupId, Members};
 use quorate::quorum;
@@ -26,10 +27,12 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
             && !self.is_swept
             && self.held.is_empty()
             && silent == self.silent;
+        let core = self.served.member.node.driver.core_mut().inner_mut();
+        core.set_election_timeout(may.timing.election_timeout);
         let was_quiesced = self.raft().is_quiesced();
         if !is_steady {
             self.served.member.council.defer_signing();
-            self.hold_wishes(now.mono, silent);
+            self.hold_wishes(now.mono, silent, may.timing.stretch);
         }
         self.served.member.node.driver.expected_version =
             if self.is_cut_off() { 1 } else { may.version };
@@ -46,6 +49,7 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
             short.and_then(Result::transpose).unwrap_or_else(|| self.whole_turn(now, may, silent));
         self.served.inbox.events.extend(later);
         let goes_on = goes_on?;
+        self.slack = self.slack_of(may, is_steady);
         self.watch(now, silent, may.doubt || self.is_swept || self.is_busy());
         if !was_quiesced && self.raft().is_quiesced() {
             self.shrink();
@@ -60,14 +64,23 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
 
     fn plan_timers(&mut self, now: Instant, may: Allowance, is_steady: bool) {
         let saves = may.thrift && is_steady && self.raft().leads();
-        self.slack = if saves { self.raft().config().heartbeat } else { Span::ZERO };
-        let waits = saves
-            && self.served.member.deadline_of_log().is_none_or(|at| now < at.after(self.slack));
+        let slack = self.slack_of(may, is_steady);
+        let waits = slack > Span::ZERO
+            && self.served.member.deadline_of_log().is_none_or(|at| now < at.after(slack));
         self.served.member.node.defers_tick = waits || (!may.campaign && self.wants_election(now));
         self.served.member.node.driver.core_mut().inner_mut().defer_commits(saves);
         if self.is_swept && !self.served.member.node.defers_tick {
             self.served.inbox.events.push(Event::Tick);
         }
+    }
+
+    /// For how long the timers of a leader may wait: to save messages, or for the answers without which it cannot quiesce.
+    fn slack_of(&self, may: Allowance, is_steady: bool) -> Span {
+        let (raft, heartbeat) = (self.raft(), self.raft().config().heartbeat);
+        let saved = if may.thrift && is_steady && raft.leads() { heartbeat } else { Span::ZERO };
+        let awaited = may.timing.longest_round.minus(heartbeat);
+        let awaits = || !late_followers(raft).minus(self.silent).is_empty();
+        if awaited > saved && awaits() { awaited } else { saved }
     }
 
     /// Removes the requests beyond this share.
@@ -84,7 +97,7 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
     fn whole_turn(&mut self, now: Now, may: Allowance, silent: Members) -> Result<bool, Stopped> {
         self.silent = silent;
         self.served.member.council.defer_signing();
-        self.hold_wishes(now.mono, silent);
+        self.hold_wishes(now.mono, silent, may.timing.stretch);
         let goes_on = self.served.turn(now)?;
         // A wish that another member has sent has been admitted there.
         let has_begun = || {
@@ -132,8 +145,8 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
         }
     }
 
-    /// After a partition, an election costs a group far less than an epoch.
-    fn hold_wishes(&mut self, now: Instant, silent: Members) {
+    /// After a partition, an election costs a group far less than an epoch. The time for it grows with the election timeout.
+    fn hold_wishes(&mut self, now: Instant, silent: Members, stretch: u64) {
         let ([members, _], timeout) = (
             self.served.member.group().members(),
             self.served.member.council.council().pbft().config().timeout,
@@ -142,6 +155,7 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
         self.wishes_from =
             has_quorum.then(|| self.wishes_from.unwrap_or(now.after(timeout.times(3))));
         self.served.member.is_cut_off = !has_quorum;
-        self.may_wish = self.wishes_from.is_some_and(|at| now >= at);
+        let longer = timeout.times(3 * stretch.saturating_sub(1));
+        self.may_wish = self.wishes_from.is_some_and(|at| now.before(longer) >= at);
     }
 }

@@ -1,0 +1,128 @@
+//! Measures the round trips to the other nodes while many groups are awake, so that Raft's timers can follow them.
+//!
+//! With fixed timers an overload would sustain itself. A group does not quiesce while each heartbeat leaves before the last one is
+//! answered, and it loses its leader once a round trip outlasts the election timeout. Both cause more messages, and so longer round trips.
+//!
+//! A group follows the round trip within which a *quorum* answers. So Byzantine nodes cannot slow its timers by answering late.
+
+use crate::sorted::SortedMap;
+use quorate::id::{GroupId, Members, Slot};
+use quorate::quorum;
+use quorate::time::{Instant, Span};
+
+/// A probe is a question to this group, with the time as its number. No such group exists, so earlier releases ignore it.
+pub(super) const PROBED: GroupId = GroupId::new(u64::MAX);
+/// A node sends probes while more of its groups than this are awake.
+const FEW: usize = 16;
+/// An election timeout lasts for at least so many round trips.
+const ROUND_TRIPS: u64 = 4;
+/// It is at most so many times the configured one.
+const MOST_STRETCH: u64 = 32;
+/// In each heartbeat interval, the longest recent round trip shrinks by itself divided by this.
+const DECAY: u64 = 16;
+
+/// The timers of a group.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(super) struct Timing {
+    pub(super) election_timeout: Span,
+    /// How many times the configured one that is, rounded down.
+    pub(super) stretch: u64,
+    /// How long the next heartbeat may wait for the answers to the last one.
+    pub(super) longest_round: Span,
+}
+
+/// A node that answers probes.
+#[derive(Default)]
+struct Peer {
+    /// The last two round trips, and whether the newer one is yet to count for the peak.
+    last: [Span; 2],
+    is_new: bool,
+    peak: Span,
+    /// Since when an answer is missing.
+    awaited_since: Option<Instant>,
+    /// The peak, or the time for which an answer has been missing.
+    longest: Span,
+}
+
+pub(super) struct RoundTrips {
+    /// The configured election timeout.
+    timeout: Span,
+    peers: SortedMap<Slot, Peer>,
+    silent: Members,
+    /// Whether any round trip is long enough to matter.
+    is_slow: bool,
+    probed_at: Instant,
+    look_at: Instant,
+}
+
+impl RoundTrips {
+    pub(super) fn new(timeout: Span) -> Self {
+        let (peers, silent, is_slow, probed_at, look_at) = Default::default();
+        Self { timeout, peers, silent, is_slow, probed_at, look_at }
+    }
+
+    /// Takes the answer to the probe with this number.
+    pub(super) fn hear(&mut self, now: Instant, node: Slot, number: u64) {
+        let (sent, it) = (Instant::from_micros(number), self.peers.entry(node).or_default());
+        (it.last, it.is_new) = ([it.last[1], now.since(sent)], true);
+        it.awaited_since = (sent < self.probed_at).then(|| sent.after(self.timeout.divided(3)));
+    }
+
+    /// Begins a turn. Returns the number of a probe, if all nodes but the `silent` ones should get one.
+    pub(super) fn turn(&mut self, now: Instant, awake: usize, silent: Members) -> Option<u64> {
+        let (looks, most) = (now >= self.look_at, self.timeout.times(MOST_STRETCH));
+        let probes = looks && awake > FEW;
+        for (node, it) in &mut self.peers {
+            if looks {
+                let shown = if std::mem::take(&mut it.is_new) { it.last[1] } else { Span::ZERO };
+                it.peak = it.peak.minus(it.peak.divided(DECAY)).max(shown.min(most));
+            }
+            it.awaited_since =
+                it.awaited_since.or(probes.then_some(now)).filter(|_| !silent.contains(*node));
+            let missing = it.awaited_since.map_or(Span::ZERO, |at| now.since(at));
+            // After so long the node may not hear this one, or may run an earlier release.
+            it.longest = if missing > most { it.peak } else { it.peak.max(missing) };
+        }
+        self.is_slow = self.peers.values().any(|it| it.longest.times(ROUND_TRIPS) > self.timeout);
+        self.silent = silent;
+        self.look_at = if looks { now.after(self.timeout.divided(3)) } else { self.look_at };
+        self.probed_at = if probes { now } else { self.probed_at };
+        probes.then(|| now.as_micros())
+    }
+
+    /// The timers of a group whose other members are on these nodes.
+    pub(super) fn timing(&self, others: impl FnOnce() -> Members) -> Timing {
+        if !self.is_slow {
+            return Timing {
+                election_timeout: self.timeout,
+                stretch: 1,
+                longest_round: Span::ZERO,
+            };
+        }
+        let others = others();
+        let wanted = self.of_quorum(others, |it| it.longest).times(ROUND_TRIPS);
+        let election_timeout = wanted.clamp(self.timeout, self.timeout.times(MOST_STRETCH));
+        // The followers may not have noticed a single long round trip, and then still expect their heartbeats.
+        let usual = self.of_quorum(others, |it| it.peak.min(it.last[0]).min(it.last[1]));
+        let stretch = election_timeout.as_micros() / self.timeout.as_micros();
+        Timing {
+            election_timeout,
+            stretch,
+            longest_round: usual.times(2).min(election_timeout.divided(2)),
+        }
+    }
+
+    /// The longest recent round trip to a quorum of these nodes. Missing answers do not count, or dead nodes would never seem silent.
+    pub(super) fn peak(&self, others: Members) -> Span {
+        if self.is_slow { self.of_quorum(others, |it| it.peak) } else { Span::ZERO }
+    }
+
+    /// The longest time that remains without the `f` slowest nodes. Silent ones are the slowest, unless no quorum is left.
+    fn of_quorum(&self, others: Members, time: fn(&Peer) -> Span) -> Span {
+        let (liars, silent) = (quorum::liars(others.len() + 1), self.silent.shared(others));
+        let silent = if silent.len() <= liars { silent } else { Members::NONE };
+        let all = || others.minus(silent).iter().filter_map(|it| self.peers.get(&it)).map(time);
+        let counts = |own: &Span| all().filter(|it| it >= own).count() + silent.len() > liars;
+        all().filter(counts).max().unwrap_or_default()
+    }
+}
