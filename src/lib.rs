@@ -112,6 +112,10 @@ pub mod __private {
         pub use crate::member::sandbox::*;
     }
 
+    pub mod node {
+        pub use crate::node::lifecycle::set_election_timeout;
+    }
+
     pub mod wiring {
         pub use crate::group::wiring::*;
     }

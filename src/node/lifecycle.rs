@@ -11,7 +11,12 @@ use crate::machine::{Machine, Refused};
 use crate::membership::detector::{self, Detector};
 use crate::replica::Replica;
 use crate::state_machine::StateMachine;
-use crate::time::Instant;
+use crate::time::{Instant, Span};
+
+/// Gives each group this election timeout from its next step on. A group with a read lease keeps its own, because its safety depends on that.
+pub const fn set_election_timeout<S: StateMachine>(node: &mut Node<S>, timeout: Span) {
+    node.election_timeout = Some(timeout);
+}
 
 impl<S: StateMachine> Node<S> {
     /// Creates a node without groups.
@@ -29,6 +34,7 @@ impl<S: StateMachine> Node<S> {
             sweep: Sweep { next: 0, left: 0, at: Instant::ORIGIN, wall_ahead: u64::MAX },
             max_replica_outputs: 0,
             defers_commits: None,
+            election_timeout: None,
         })
     }
 

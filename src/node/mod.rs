@@ -57,7 +57,7 @@
 mod groups;
 #[cfg(feature = "alloc")]
 mod large;
-mod lifecycle;
+pub(crate) mod lifecycle;
 mod message;
 #[cfg(feature = "alloc")]
 mod owned;
@@ -77,7 +77,7 @@ use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::membership::detector::{self, Detector};
 use crate::replica;
 use crate::state_machine::StateMachine;
-use crate::time::{Instant, Now};
+use crate::time::{Instant, Now, Span};
 use groups::{Groups, Hosted, Place};
 use peers::Peers;
 use suspicion::Sweep;
@@ -98,6 +98,7 @@ pub struct Node<S: StateMachine> {
     max_replica_outputs: usize,
     /// `None` while each replica has its own setting.
     defers_commits: Option<bool>,
+    election_timeout: Option<Span>,
 }
 
 /// The kinds of work that can be due. If several are due at the same time, the first in this order
@@ -166,6 +167,12 @@ impl<S: StateMachine> Node<S> {
         let group = *id;
         if let Some(defers) = self.defers_commits {
             replica.defer_commits(defers);
+        }
+        if let Some(timeout) = self.election_timeout
+            && timeout != replica.raft().config().election_timeout
+            && !goes_by_clock
+        {
+            replica.set_election_timeout(timeout);
         }
         replica.step(
             now,

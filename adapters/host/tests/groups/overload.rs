@@ -201,3 +201,13 @@ fn groups_quiesce_although_messages_are_cheap_at_times() {
         tenth > 30 && it.quiesced() == MANY
     }));
 }
+
+#[test]
+fn groups_keep_their_leaders_beside_a_dead_node_although_heartbeats_alone_overload_the_nodes() {
+    let mut it = SlowSite { cost: 60, running: NODES - 1, ..SlowSite::new() };
+    it.load(12_000);
+    for _ in 0..10 {
+        it.run(500);
+        assert!(it.has_all_leaders());
+    }
+}

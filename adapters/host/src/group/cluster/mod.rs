@@ -66,6 +66,7 @@ pub(crate) mod hints;
 mod identity;
 mod jobs;
 pub mod known;
+mod lateness;
 mod leftovers;
 mod lifecycle;
 mod liveness;

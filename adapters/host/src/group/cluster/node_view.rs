@@ -25,7 +25,7 @@ use quorate::StateMachine as _;
 use quorate::id::{GroupId, Index, NodeId, Slot};
 use quorate::node::Node;
 use quorate::replica::Replica;
-use quorate::time::{Instant, Now};
+use quorate::time::{Instant, Now, Span};
 
 pub(super) struct GroupView<'a, S: Service, I> {
     id: GroupId,
@@ -38,6 +38,8 @@ pub(super) struct GroupView<'a, S: Service, I> {
     applications: &'a Applications,
     backup: &'a mut Kept,
     commits: &'a Durations,
+    /// The election timeout in the configuration. That of the replica may be longer during an overload.
+    configured_timeout: Span,
     now: Instant,
     io: &'a mut I,
 }
@@ -65,6 +67,7 @@ impl<S: Service> Driver<S> {
             applications,
             backup,
             commits,
+            configured_timeout: self.settings.election_timeout,
             now,
             io,
         };
@@ -148,7 +151,10 @@ impl<S: Service, I: Io> NodeView for GroupView<'_, S, I> {
     }
 
     fn backup(&mut self) -> (&mut Kept, impl FnOnce() -> Option<Backup>) {
-        (self.backup, || super::backup::of(self.replica, (self.id, self.view.me)))
+        (self.backup, || {
+            let it = super::backup::of(self.replica, (self.id, self.view.me))?;
+            Some(Backup { election_timeout_ms: self.configured_timeout.as_millis(), ..it })
+        })
     }
 
     fn reply_from_database(&mut self, to: Caller, index: Index) {

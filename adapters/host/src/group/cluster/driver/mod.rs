@@ -24,6 +24,7 @@ use super::exchange::Exchange;
 use super::floors::Floors;
 use super::jobs::{Jobs, Stepped};
 use super::known::Life;
+use super::lateness::Lateness;
 use super::liveness::Liveness;
 use super::planner::Planner;
 use super::queues::{Backlog, Queues};
@@ -132,6 +133,7 @@ pub struct Driver<S: Service> {
     pub(super) settings: Settings<S>,
     pub(super) groups: SortedMap<GroupId, Group<S>>,
     pub(super) backlog: Backlog,
+    lateness: Lateness,
     /// The groups that may have collected reads.
     pub(super) reading: SortedSet<GroupId>,
     pub(super) outbox: Stepped,
@@ -205,6 +207,7 @@ impl<S: Service> Driver<S> {
             settings,
             groups,
             backlog: Backlog::default(),
+            lateness: Lateness::default(),
             reading: SortedSet::new(),
             outbox: Stepped::default(),
             jobs: Jobs::default(),
@@ -290,7 +293,10 @@ impl<S: Service> Driver<S> {
             }
             self.step(Input::Tick, io);
         }
-        let due = if self.backlog.is_empty() { self.node.deadline() } else { Some(now.mono) };
+        let due = self.node.deadline();
+        let timeout = self.lateness.end(now.mono, due, self.settings.election_timeout);
+        quorate::__private::node::set_election_timeout(&mut self.node, timeout);
+        let due = if self.backlog.is_empty() { due } else { Some(now.mono) };
         self.backlog.throttle.end(now.mono, due);
         if std::mem::take(&mut self.has_lost_node) {
             self.wake_lonely_leaders(io);
