@@ -10,6 +10,7 @@ mod overload;
 mod restored;
 mod review;
 pub(crate) mod rig;
+mod round_trips;
 mod rules;
 mod seats;
 mod signatures;

@@ -49,19 +49,26 @@ pub(super) struct SlowCluster {
     busy_until: [u64; NODES as usize],
     connections: Vec<End>,
     /// The first one sends to group 1, and so on, in rounds.
-    clients: Vec<Client<(), ()>>,
+    clients: Vec<Client<(), i64>>,
     ended: Ended,
+    /// The group and the counter in the answer to each command that is done.
+    pub(super) counters: Vec<(u64, i64)>,
 }
 
 impl SlowCluster {
     /// The groups are idle.
     pub(super) fn new(groups: u64, cost: u64) -> Self {
-        let (mut rig, work) = (Rig::empty(NODES, NODES), Rc::<[Cell<u64>; _]>::default());
-        let counts = Rc::clone(&work);
+        Self::on(Rig::empty(NODES, NODES), groups, cost)
+    }
+
+    /// The same with the settings and the rewrites of a rig in which no node runs yet.
+    pub(super) fn on(mut rig: Rig, groups: u64, cost: u64) -> Self {
+        let work = Rc::<[Cell<u64>; _]>::default();
+        let (counts, rewrite) = (Rc::clone(&work), rig.world.rewrites.take());
         rig.world.rewrites = Some(Rc::new(move |from, to, frame| {
             let more = work_in(&frame);
             [from, to].iter().for_each(|id| counts[usize::from(id - 1)].update(|it| it + more));
-            frame
+            rewrite.iter().fold(frame, |frame, it| it(from, to, frame))
         }));
         (1..=NODES).for_each(|id| rig.start(id, Computer::new(id)));
         rig.operate(1, |it| it.create(group(1), group(groups)).and_then(|_| it.await_all()))
@@ -78,6 +85,7 @@ impl SlowCluster {
             busy_until: [0; _],
             clients: Vec::new(),
             ended: Ended::default(),
+            counters: Vec::new(),
         }
     }
 
@@ -116,7 +124,7 @@ impl SlowCluster {
     /// What a node says in one turn leaves when the next one begins.
     fn turn(&mut self, node: u8) {
         let (at, now) = (usize::from(node), 1_000 * self.rig.world.millis());
-        if now < self.busy_until[at] {
+        if now < self.busy_until[at] || self.rig.world.suspended == Some(node + 1) {
             return;
         }
         self.rig.world.turn(node + 1);
@@ -126,7 +134,9 @@ impl SlowCluster {
                 postcard::from_bytes(&it[frame::HEAD..]).unwrap();
             let reply = match body {
                 ReplyBody::Opened => client::Reply::Opened,
-                ReplyBody::Done(_) => client::Reply::Done(()),
+                ReplyBody::Done(Response::Second(data::Response::Count(it))) => {
+                    client::Reply::Done(it)
+                }
                 ReplyBody::Superseded => client::Reply::Superseded,
                 ReplyBody::NoSession => client::Reply::NoSession,
                 ReplyBody::Busy(_) => client::Reply::Busy,
@@ -140,7 +150,7 @@ impl SlowCluster {
         }
     }
 
-    fn step(&mut self, nth: usize, input: Input<'_, (), ()>) {
+    fn step(&mut self, nth: usize, input: Input<'_, (), i64>) {
         let mut out = Vec::new();
         self.clients[nth].step(self.rig.world.now(), input, &mut out).unwrap();
         match out.pop() {
@@ -161,7 +171,10 @@ impl SlowCluster {
                 self.connections[at].send(Kind::Request, to, &Request { number, ask });
                 self.work[at].update(|it| it + REQUEST);
             }
-            Some(Output::Done(Outcome::Done(()))) => self.ended.done += 1,
+            Some(Output::Done(Outcome::Done(counter))) => {
+                self.ended.done += 1;
+                self.counters.push((1 + nth as u64 % self.groups, counter));
+            }
             Some(Output::Done(_)) => self.ended.failed += 1,
             None => {}
         }
