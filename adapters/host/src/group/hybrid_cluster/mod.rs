@@ -32,7 +32,7 @@
 //! - **Normal requests** are under way in at most 64 groups of a node, or 384 with the timeout of a WAN. Those of other groups wait in line for
 //!   about a second at most, and are then refused as busy. Meanwhile a follower that has redirected a client may stay quiesced for up to 5 s.
 //! - **Elections** are held in at most 8 groups of a node at a time, or 48 with the timeout of a WAN.
-//! - **Timers follow round trips** while more than 16 groups of a node are awake. The election timeout is at least four round trips to a quorum,
+//! - **Timers follow round trips** once a council has work or 17 groups are awake. The election timeout is at least four round trips to a quorum,
 //!   and at most 32 times the configured one. A heartbeat waits for the answers to the last one.
 //! - **Shared signatures.** A node signs the votes, checkpoints, statuses, reports and answers of one turn together: one Merkle root for up
 //!   to 32 of them, over all groups but the directory. A client does so with its requests. Each statement carries its path of at most

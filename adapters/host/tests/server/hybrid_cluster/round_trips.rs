@@ -134,11 +134,10 @@ fn a_pause_of_one_node_does_not_delay_a_later_failover() {
 }
 
 #[test]
-fn answers_to_probes_that_were_never_sent_do_not_delay_a_failover() {
+fn one_node_that_forges_its_answers_lengthens_no_timeout() {
     for forged in [u64::MAX, 0] {
-        let mut it = busy(answering(move |id, number| Some(if id == 1 { forged } else { number })));
-        let took = failover(&mut it, GROUPS);
-        assert!(took < 600, "{took} ms with the number {forged}");
+        let it = busy(answering(move |id, number| Some(if id == 1 { forged } else { number })));
+        assert_eq!(it.count(|it| it.config().election_timeout != Span::millis(150)), 0);
     }
 }
 

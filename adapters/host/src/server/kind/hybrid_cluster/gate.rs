@@ -113,6 +113,10 @@ impl Gate {
         self.busy.len() + self.for_work.order.len() > FEW / 2
     }
 
+    pub(super) fn has_busy_councils(&self) -> bool {
+        !self.busy.is_empty()
+    }
+
     /// By what factor the clock of the councils is slow, as a multiple of `FEW`.
     fn slowness(&self) -> u64 {
         self.busy.len().max(FEW) as u64 * self.delay

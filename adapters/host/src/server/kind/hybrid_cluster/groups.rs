@@ -40,6 +40,9 @@ const LOADED_PACE: Span = Span::millis(4);
 /// After a turn in which so many groups have had work, the groups [save messages](Allowance::thrift) for this time.
 const THRIFT: (usize, Span) = (32, Span::millis(100));
 
+/// The heartbeats of so many groups overload no node.
+const FEW_AWAKE: usize = 16;
+
 /// How many groups start in one turn. A start takes about a millisecond, and the messages of the others wait meanwhile.
 const STARTS: usize = 4;
 
@@ -337,9 +340,9 @@ impl Groups {
         self.gate.is_loaded()
     }
 
-    /// About how many groups are not quiesced.
-    pub(super) fn awake(&self) -> usize {
-        self.timers[0].len() + self.gate.candidates()
+    /// Whether the groups send enough to overload a slow node. The signed messages of a single council can.
+    pub(super) fn may_overload(&self) -> bool {
+        self.timers[0].len() + self.gate.candidates() > FEW_AWAKE || self.gate.has_busy_councils()
     }
 
     /// Says by what factor the election timeout is longer than the configured one.

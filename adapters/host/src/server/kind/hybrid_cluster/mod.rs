@@ -271,7 +271,7 @@ impl HybridClusterNode {
     /// Measures the round trips to the other nodes.
     fn probe(&mut self, now: Instant) {
         let silent = self.liveness.silent;
-        if let Some(number) = self.out.round_trips.turn(now, self.groups.awake(), silent) {
+        if let Some(number) = self.out.round_trips.turn(now, self.groups.may_overload(), silent) {
             self.out.send(
                 self.nodes.minus(silent),
                 (PROBED, Carried::Question(number), &[]),

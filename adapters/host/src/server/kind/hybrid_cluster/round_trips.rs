@@ -1,9 +1,10 @@
-//! Measures the round trips to the other nodes while many groups are awake, so that Raft's timers can follow them.
+//! Measures the round trips to the other nodes while this one has much to do, so that Raft's timers can follow them.
 //!
 //! With fixed timers an overload would sustain itself. A group does not quiesce while each heartbeat leaves before the last one is
 //! answered, and it loses its leader once a round trip outlasts the election timeout. Both cause more messages, and so longer round trips.
 //!
-//! A group follows the round trip within which a *quorum* answers. So Byzantine nodes cannot slow its timers by answering late.
+//! A group follows the round trip within which a *quorum* answers. So Byzantine nodes cannot slow its timers by answering late,
+//! as long as at most `f` of its members are Byzantine or down. More could stop the group in any case.
 
 use crate::sorted::SortedMap;
 use quorate::id::{GroupId, Members, Slot};
@@ -12,13 +13,11 @@ use quorate::time::{Instant, Span};
 
 /// A probe is a question to this group, with the time as its number. No such group exists, so earlier releases ignore it.
 pub(super) const PROBED: GroupId = GroupId::new(u64::MAX);
-/// A node sends probes while more of its groups than this are awake.
-const FEW: usize = 16;
 /// An election timeout lasts for at least so many round trips.
 const ROUND_TRIPS: u64 = 4;
 /// It is at most so many times the configured one.
 const MOST_STRETCH: u64 = 32;
-/// In each heartbeat interval, the longest recent round trip shrinks by itself divided by this.
+/// In each heartbeat interval, the longest recent round trip shrinks by itself divided by this. After two quick answers it halves.
 const DECAY: u64 = 16;
 
 /// The timers of a group.
@@ -49,7 +48,7 @@ pub(super) struct RoundTrips {
     timeout: Span,
     peers: SortedMap<Slot, Peer>,
     silent: Members,
-    /// Whether any round trip is long enough to matter.
+    /// Whether any round trip is long enough to matter. Probes then go on, so that a lost one counts only briefly.
     is_slow: bool,
     probed_at: Instant,
     look_at: Instant,
@@ -69,13 +68,17 @@ impl RoundTrips {
     }
 
     /// Begins a turn. Returns the number of a probe, if all nodes but the `silent` ones should get one.
-    pub(super) fn turn(&mut self, now: Instant, awake: usize, silent: Members) -> Option<u64> {
+    pub(super) fn turn(&mut self, now: Instant, has_work: bool, silent: Members) -> Option<u64> {
         let (looks, most) = (now >= self.look_at, self.timeout.times(MOST_STRETCH));
-        let probes = looks && awake > FEW;
+        let probes = looks && (has_work || self.is_slow);
         for (node, it) in &mut self.peers {
             if looks {
                 let shown = if std::mem::take(&mut it.is_new) { it.last[1] } else { Span::ZERO };
-                it.peak = it.peak.minus(it.peak.divided(DECAY)).max(shown.min(most));
+                let is_quick = it.last.iter().all(|it| it.times(ROUND_TRIPS) <= self.timeout);
+                it.peak = it
+                    .peak
+                    .minus(it.peak.divided(if is_quick { 2 } else { DECAY }))
+                    .max(shown.min(most));
             }
             it.awaited_since =
                 it.awaited_since.or(probes.then_some(now)).filter(|_| !silent.contains(*node));
