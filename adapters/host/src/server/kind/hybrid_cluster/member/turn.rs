@@ -39,7 +39,9 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
         if !self.held.is_empty() && (may.work || self.is_busy()) {
             self.admit(now);
         }
-        if may.campaign && self.served.group != GroupId::ZERO && self.wants_election(now.mono) {
+        // A member that waits in line would otherwise restart its timer with the next message.
+        let has_waited = may.campaign || self.served.member.node.defers_tick;
+        if has_waited && self.served.group != GroupId::ZERO && self.wants_election(now.mono) {
             self.served.member.node.driver.core_mut().inner_mut().excuse_delay(now);
         }
         self.plan_timers(now.mono, may, is_steady);
