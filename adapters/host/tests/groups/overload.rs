@@ -79,6 +79,17 @@ impl SlowSite {
         (1..=MANY).all(|it| self.leader(GroupId::new(it)).is_some())
     }
 
+    /// Stops a node. Returns the milliseconds until all groups have leaders, or 20,000 at most.
+    fn fail_over(&mut self) -> u64 {
+        self.running -= 1;
+        let mut millis = 0;
+        while millis < 20_000 && !self.has_all_leaders() {
+            self.run(100);
+            millis += 100;
+        }
+        millis
+    }
+
     fn run(&mut self, millis: u64) {
         for _ in 0..millis {
             self.now += MILLI;
@@ -210,4 +221,29 @@ fn groups_keep_their_leaders_beside_a_dead_node_although_heartbeats_alone_overlo
         it.run(500);
         assert!(it.has_all_leaders());
     }
+}
+
+/// The turn between the pauses leaves timers that are due. After a single pause of the same length, the failover takes 1.4 seconds.
+#[test]
+fn two_pauses_of_quick_nodes_do_not_delay_a_failover() {
+    let mut it = SlowSite { cost: 2, ..SlowSite::new() };
+    it.load(300);
+    it.now += 300 * MILLI;
+    it.run(1);
+    it.now += 2_000 * MILLI;
+    it.load(200);
+    let millis = it.fail_over();
+    assert!(millis <= 3_000, "{millis}");
+}
+
+/// The longest timeout returns to the configured one within 5.2 seconds. The followers of a dead leader take no step meanwhile.
+#[test]
+fn running_election_timers_shrink_after_an_overload() {
+    let mut it = SlowSite { cost: 500, running: NODES - 1, ..SlowSite::new() };
+    it.load(4_000);
+    it.run(16_000);
+    it.cost = 2;
+    it.run(500);
+    let millis = it.fail_over();
+    assert!(millis <= 7_000, "{millis}");
 }
