@@ -113,7 +113,7 @@ pub mod __private {
     }
 
     pub mod node {
-        pub use crate::node::lifecycle::set_election_timeout;
+        pub use crate::node::timeout::set_election_timeout;
     }
 
     pub mod wiring {

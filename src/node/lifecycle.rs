@@ -3,6 +3,7 @@
 use super::groups::{Groups, Hosted};
 use super::peers::Peers;
 use super::suspicion::Sweep;
+use super::timeout::SharedTimeout;
 use super::timers::Timers;
 use super::{Config, Node};
 use crate::id::{GroupId, NodeId, Slot};
@@ -11,12 +12,7 @@ use crate::machine::{Machine, Refused};
 use crate::membership::detector::{self, Detector};
 use crate::replica::Replica;
 use crate::state_machine::StateMachine;
-use crate::time::{Instant, Span};
-
-/// Gives each group this election timeout from its next step on. A group with a read lease keeps its own, because its safety depends on that.
-pub const fn set_election_timeout<S: StateMachine>(node: &mut Node<S>, timeout: Span) {
-    node.election_timeout = Some(timeout);
-}
+use crate::time::Instant;
 
 impl<S: StateMachine> Node<S> {
     /// Creates a node without groups.
@@ -34,7 +30,7 @@ impl<S: StateMachine> Node<S> {
             sweep: Sweep { next: 0, left: 0, at: Instant::ORIGIN, wall_ahead: u64::MAX },
             max_replica_outputs: 0,
             defers_commits: None,
-            election_timeout: None,
+            election_timeout: SharedTimeout::NONE,
         })
     }
 

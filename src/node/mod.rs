@@ -57,12 +57,13 @@
 mod groups;
 #[cfg(feature = "alloc")]
 mod large;
-pub(crate) mod lifecycle;
+mod lifecycle;
 mod message;
 #[cfg(feature = "alloc")]
 mod owned;
 mod peers;
 mod suspicion;
+pub(crate) mod timeout;
 mod timers;
 mod turns;
 
@@ -77,10 +78,11 @@ use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::membership::detector::{self, Detector};
 use crate::replica;
 use crate::state_machine::StateMachine;
-use crate::time::{Instant, Now, Span};
+use crate::time::{Instant, Now};
 use groups::{Groups, Hosted, Place};
 use peers::Peers;
 use suspicion::Sweep;
+use timeout::SharedTimeout;
 use timers::Timers;
 
 /// Many Raft groups on one machine.
@@ -98,7 +100,7 @@ pub struct Node<S: StateMachine> {
     max_replica_outputs: usize,
     /// `None` while each replica has its own setting.
     defers_commits: Option<bool>,
-    election_timeout: Option<Span>,
+    election_timeout: SharedTimeout,
 }
 
 /// The kinds of work that can be due. If several are due at the same time, the first in this order
@@ -168,12 +170,7 @@ impl<S: StateMachine> Node<S> {
         if let Some(defers) = self.defers_commits {
             replica.defer_commits(defers);
         }
-        if let Some(timeout) = self.election_timeout
-            && timeout != replica.raft().config().election_timeout
-            && !goes_by_clock
-        {
-            replica.set_election_timeout(timeout);
-        }
+        self.election_timeout.apply(latest, replica);
         replica.step(
             now,
             input,

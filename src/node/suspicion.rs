@@ -69,6 +69,9 @@ impl<S: StateMachine> Node<S> {
             let position = if is_here { self.sweep.next } else { 0 };
             self.sweep.next = position.saturating_add(1);
             if let Some(place) = Place::at(position) {
+                if let Some(it) = self.groups.get_mut(place) {
+                    self.election_timeout.apply(self.now, &mut it.replica);
+                }
                 self.schedule(place);
                 if self.groups.get(place).is_some_and(|it| it.replica.lacks_mark(now)) {
                     self.timers.set(place, Some(self.now));

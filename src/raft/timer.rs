@@ -3,7 +3,7 @@
 use super::{Output, Raft, Role};
 use crate::event::Event;
 use crate::machine::Outbox;
-use crate::time::{Now, Span};
+use crate::time::{Instant, Now, Span};
 
 impl Raft {
     /// Lets an expired timer count as just expired: the host has held the tick back, and was not suspended.
@@ -11,11 +11,25 @@ impl Raft {
         self.election_timer = self.election_timer.map(|it| it.max(now.mono));
     }
 
-    /// Replaces the election timeout, as if the running timers had begun with the new one. That is safe only without a read lease.
-    pub(crate) fn set_election_timeout(&mut self, timeout: Span) {
+    /// Replaces the election timeout, and moves the running timers by the difference. That is safe only without a read lease.
+    pub(crate) fn set_election_timeout(&mut self, now: Instant, timeout: Span) {
         let before = core::mem::replace(&mut self.config.election_timeout, timeout);
-        self.election_timer = self.election_timer.map(|it| it.after(timeout).before(before));
+        let Some(timer) = self.election_timer.filter(|_| timeout != before) else { return };
         self.promised_until = self.promised_until.after(timeout).before(before);
+        let moved = timer.after(timeout).before(before);
+        self.election_timer = Some(moved);
+        if moved.since(self.now) > self.least_wait().times(2) {
+            // The jitter was drawn for a longer timeout.
+            self.reset_election_timer();
+        }
+        // A timer that moved into the past would look like a suspension.
+        self.election_timer = self.election_timer.max(Some(timer.min(now)));
+    }
+
+    /// How long a member that does not lead waits for an election, without the jitter.
+    #[inline]
+    fn least_wait(&self) -> Span {
+        self.config.election_timeout.times(1 << self.terms_without_commit.min(5))
     }
 
     /// Updates the time. If the timer is long overdue, this member was suspended, so it restarts the timer
@@ -50,7 +64,7 @@ impl Raft {
         let wait = if self.leads() {
             timeout
         } else {
-            let base = timeout.times(1 << self.terms_without_commit.min(5));
+            let base = self.least_wait();
             let jitter = Span::micros(self.rng.below(base.as_micros()));
             base.plus(jitter)
         };

@@ -316,8 +316,8 @@ impl<S: StateMachine> Replica<S> {
         self.raft.excuse_delay(now);
     }
 
-    pub(crate) fn set_election_timeout(&mut self, timeout: crate::time::Span) {
-        self.raft.set_election_timeout(timeout);
+    pub(crate) fn set_election_timeout(&mut self, now: Instant, timeout: crate::time::Span) {
+        self.raft.set_election_timeout(now, timeout);
     }
 
     pub(crate) const fn defer_commits(&mut self, defers: bool) {

@@ -158,8 +158,12 @@ pub fn excuse_delay<S: StateMachine, H>(group: &mut super::Group<S, H>, now: cra
 }
 
 /// Replaces the election timeout of a running member. A group has no read lease, so its safety depends on no timeout.
-pub fn set_election_timeout<S: StateMachine, H>(group: &mut Group<S, H>, timeout: Span) {
-    group.replica.set_election_timeout(timeout);
+pub fn set_election_timeout<S: StateMachine, H>(
+    group: &mut Group<S, H>,
+    now: Instant,
+    timeout: Span,
+) {
+    group.replica.set_election_timeout(now, timeout);
 }
 
 /// The followers that have not answered a leader's newest heartbeat.

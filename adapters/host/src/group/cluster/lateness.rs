@@ -14,8 +14,9 @@ const DECAY: u64 = 8;
 
 #[derive(Default)]
 pub(super) struct Lateness {
-    /// Since when each turn has left timers that were due. A delay before that was a pause of the process, and no overload.
-    behind_since: Option<Instant>,
+    /// While each turn leaves timers that are due: when the last one began, and for how long that has lasted. A turn counts for at
+    /// most the configured timeout, because a pause of the process is no overload.
+    behind: Option<(Instant, Span)>,
     timeout: Span,
     shrinks_at: Instant,
 }
@@ -24,8 +25,10 @@ impl Lateness {
     /// Ends a turn after which the next timer is `due` then. Returns the election timeout.
     pub(super) fn end(&mut self, now: Instant, due: Option<Instant>, configured: Span) -> Span {
         let due = due.filter(|at| *at <= now);
-        self.behind_since = due.and(self.behind_since.or(Some(now)));
-        let delay = due.max(self.behind_since).map_or(Span::ZERO, |at| now.since(at));
+        let lasted =
+            self.behind.map_or(Span::ZERO, |it| it.1.plus(now.since(it.0).min(configured)));
+        self.behind = due.map(|_| (now, lasted));
+        let delay = due.map_or(Span::ZERO, |at| now.since(at).min(lasted));
         if now >= self.shrinks_at {
             self.timeout = self.timeout.minus(self.timeout.divided(DECAY));
             self.shrinks_at = now.after(configured);
@@ -44,8 +47,9 @@ mod tests {
     fn the_timeout_follows_lasting_delays_up_to_its_limit_and_returns() {
         let (mut it, at) = (Lateness::default(), |it: u64| Instant::from_micros(1_000 * it));
         let mut end = |now, due| it.end(at(now), Some(at(due)), Span::millis(200)).as_millis();
-        assert_eq!([9_000, 9_050, 9_100, 20_000].map(|now| end(now, 0)), [200, 200, 400, 6_400]);
-        let later = Vec::from_iter((101..=130).map(|nth| end(200 * nth, 30_000)));
+        assert_eq!([9_000, 9_050, 9_100, 20_000].map(|now| end(now, 0)), [200, 200, 400, 1_200]);
+        assert_eq!((101..=120).map(|nth| end(200 * nth, 0)).max(), Some(6_400));
+        let later = Vec::from_iter((121..=150).map(|nth| end(200 * nth, 40_000)));
         assert_eq!((later[0], later[29]), (5_600, 200));
     }
 }

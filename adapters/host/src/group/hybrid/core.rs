@@ -154,8 +154,8 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
         quorate::__private::wiring::excuse_delay(&mut self.group, now);
     }
 
-    pub(crate) fn set_election_timeout(&mut self, timeout: Span) {
-        quorate::__private::wiring::set_election_timeout(&mut self.group, timeout);
+    pub(crate) fn set_election_timeout(&mut self, now: Instant, timeout: Span) {
+        quorate::__private::wiring::set_election_timeout(&mut self.group, now, timeout);
     }
 
     pub(crate) const fn defer_commits(&mut self, defers: bool) {

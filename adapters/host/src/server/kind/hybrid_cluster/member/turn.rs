@@ -28,7 +28,7 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
             && self.held.is_empty()
             && silent == self.silent;
         let core = self.served.member.node.driver.core_mut().inner_mut();
-        core.set_election_timeout(may.timing.election_timeout);
+        core.set_election_timeout(now.mono, may.timing.election_timeout);
         let was_quiesced = self.raft().is_quiesced();
         if !is_steady {
             self.served.member.council.defer_signing();
