@@ -2,10 +2,13 @@
 
 use crate::harness::files::{raft_config, raft_file};
 use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
-use quorate::id::NodeId;
+use quorate::id::{ClientId, Incarnation, NodeId};
+use quorate::lease::Table;
 use quorate::limits::Limits;
-use quorate_host::client::admin::Next;
+use quorate::membership::roster::MemberId;
+use quorate_host::client::admin::{self, AdminRequest, Next};
 use quorate_host::client::join::Joining;
+use quorate_host::client::session::Failure;
 use quorate_host::config::settings::Settings;
 use quorate_host::disk::Disk as _;
 use quorate_host::disk::folder::Identity;
@@ -205,4 +208,80 @@ fn a_member_that_was_down_follows_the_next_owner_of_a_founders_slot() {
 #[test]
 fn a_member_that_has_lost_its_hints_follows_the_next_owner_of_a_founders_slot() {
     serves_with_a_member_that_missed_the_next_owner(lose_hints);
+}
+
+/// Node 4 was admitted, and has never run. Messages take 10 ms, so a new leader needs a moment to apply its log.
+fn with_absent_fourth() -> (World, AdminRequest) {
+    let mut world = World::new(Elsewhere::Refuses);
+    world.delay_ms = 10;
+    for id in 1..=3 {
+        let computer = Computer::new(id);
+        computer.state().limits =
+            |it| Limits { entries: 128, runs: 16, batch: 16, window: 32, ..it };
+        start(&mut world, id, computer);
+    }
+    world.pass(3_000);
+    admit(&mut world, 4, &Computer::new(4));
+    world.pass(3_000);
+    (world, admin::leave(&["leader".to_owned()], NodeId::new(4), Duration::from_secs(10)))
+}
+
+fn restart(world: &mut World, id: u8) {
+    let computer = world.crash(id);
+    start(world, id, computer);
+}
+
+/// Goes on with a request as soon as a node leads.
+fn finish(world: &mut World, mut request: AdminRequest) -> Result<(), Failure> {
+    let began = world.millis();
+    loop {
+        let is_led = (1..=3).any(|id| world[id].server.raft().is_some_and(|it| it.leads()));
+        match request.next(Duration::from_millis(world.millis() - began)) {
+            Next::Ask { ask, .. } if is_led => request.hear(Ok(ask_leader(world, ask))),
+            Next::Done(outcome) => return outcome.map(drop),
+            _ => world.pass(1),
+        }
+    }
+}
+
+#[test]
+fn a_removal_is_not_refused_by_a_leader_that_has_just_restarted() {
+    let (mut world, request) = with_absent_fourth();
+    (1..=3).for_each(|id| restart(&mut world, id));
+    assert_eq!(finish(&mut world, request), Ok(()));
+}
+
+#[test]
+fn a_removal_is_not_reported_early_by_a_leader_that_has_just_restarted() {
+    let (mut world, mut request) = with_absent_fourth();
+    request.hear(Ok(ask_leader(&mut world, Ask::Leave { node: NodeId::new(4) })));
+    (1..=3).for_each(|id| restart(&mut world, id));
+    finish(&mut world, request).unwrap();
+    let raft = world[world.leader()].server.raft().unwrap();
+    assert_eq!(raft.configuration().members().len(), 3);
+}
+
+/// The snapshots have the former disk of node 4, and only the logs have the new one.
+#[test]
+fn a_replaced_node_whose_removal_has_succeeded_is_no_member() {
+    let ((mut world, request), node) = (with_absent_fourth(), NodeId::new(4));
+    let latest = |world: &World| {
+        let replica = world[world.leader()].server.replica::<Table>().unwrap();
+        replica.roster().latest(node).map(|it| (it.1.life.incarnation, it.1.address))
+    };
+    let admitted = world[1].server.raft().unwrap().commit();
+    while (1..=3).any(|id| world[id].server.raft().unwrap().log().start().index < admitted) {
+        let client = ClientId::new(world.millis());
+        ask_leader(&mut world, Ask::Submit(quorate::replica::Request::Open { client }));
+    }
+    let (lost, address) = latest(&world).unwrap();
+    let life = MemberId { node, incarnation: Incarnation::new(lost.number() + 1) };
+    let seated = ask_leader(&mut world, Ask::Join { life, address, replaces: Some(lost) });
+    assert!(matches!(seated, ReplyBody::Seated { .. }), "{seated:?}");
+    world.pass(3_000);
+
+    (1..=3).for_each(|id| restart(&mut world, id));
+    finish(&mut world, request).unwrap();
+    world.pass(30_000);
+    assert_eq!(latest(&world).map(|it| it.0), None);
 }
