@@ -198,3 +198,11 @@ fn a_read_is_refused_although_a_liar_confirms_the_first_answer() {
     it.tell::<OtherQueries>(&[2]);
     assert!(it.is_refused(), "{:?}", it.out.last());
 }
+
+#[test]
+fn a_read_that_fits_ends_when_answers_overtake_interfaces() {
+    let mut it = Scene::asking(Kind::Read);
+    it.reply(&[0, 1, 2, 3], &it.request().unwrap(), &Answered::<(), ()>::Read(()));
+    it.tell::<Own>(&[0, 1, 2, 3]);
+    assert!(matches!(it.out.last(), Some(Call::Done(Outcome::Done(_)))) && !it.is_refused());
+}
