@@ -747,3 +747,19 @@ fn turns_rotate_and_skip_groups_without_work() {
     let full = (0..GROUPS as u64).map(|number| turns.wait(group(number + 10)));
     assert_eq!(full.filter(Result::is_err).count(), 2);
 }
+
+/// A lease lasts for the leader's election timeout, and the promises that protect it last for those of the followers.
+#[test]
+fn a_group_with_a_read_lease_keeps_its_election_timeout_during_an_overload() {
+    let timeouts = [None, Some(1_000)].map(|clock_drift| {
+        let lan = raft::Config::lan(Slot::new(0), Members::first(3), 1);
+        let (raft, (clock, roster)) = (raft::Config { clock_drift, ..lan }, Default::default());
+        let replica = Replica::new(replica::Config { raft, clock, roster }, Sum::default());
+        let mut node = empty(0);
+        node.open(group(0), replica.unwrap(), &slots(0, 0).1).unwrap();
+        quorate::__private::node::set_election_timeout(&mut node, Span::secs(4));
+        (0..10).for_each(|nth| drop(step(&mut node, 10_000 * nth, Input::Tick)));
+        node.group(group(0)).unwrap().raft().config().election_timeout
+    });
+    assert_eq!(timeouts, [Span::secs(4), Span::millis(150)]);
+}

@@ -1,6 +1,8 @@
 //! Five nodes with more busy groups than their processors can serve. Each message that a node sends or receives takes time.
 
 use super::*;
+use quorate_host::client::backup::Download;
+use quorate_host::wire::diagnostics::BACKUP;
 
 const NODES: usize = 5;
 const MANY: u64 = 1_000;
@@ -22,6 +24,7 @@ struct SlowSite {
     /// For each group with a client: when that sends its next request.
     ask_at: BTreeMap<GroupId, u64>,
     answered: usize,
+    last_reply: Vec<u8>,
 }
 
 impl SlowSite {
@@ -39,6 +42,7 @@ impl SlowSite {
             nodes,
             ask_at: BTreeMap::new(),
             answered: 0,
+            last_reply: Vec::new(),
         };
         it.run(2_000);
         let (client, first, last) = (ClientId::new(1), GroupId::new(1), GroupId::new(MANY));
@@ -136,6 +140,7 @@ impl SlowSite {
             {
                 (*at, self.answered) = (*ends_at, self.answered + 1);
             }
+            self.last_reply = frame;
         }
     }
 }
@@ -246,4 +251,20 @@ fn running_election_timers_shrink_after_an_overload() {
     it.run(500);
     let millis = it.fail_over();
     assert!(millis <= 7_000, "{millis}");
+}
+
+/// A group that is restored from a backup takes its election timeout from there.
+#[test]
+fn a_backup_during_an_overload_has_the_configured_election_timeout() {
+    let mut it = SlowSite { cost: 60, running: NODES - 1, ..SlowSite::new() };
+    it.load(3_000);
+    it.run(9_000);
+    let (group, request) = (GroupId::new(1), Request { number: BACKUP, ask: Ask::Status });
+    let at = it.leader(group).unwrap().0;
+    it.nodes[at].0.events.push(Event::Request(1, group, request));
+    it.run(1_000);
+    let Reply { body, .. } = frame::value_of(&it.last_reply, Kind::Reply, group).unwrap();
+    let backup = Download::default().hear(body).ok().flatten().unwrap();
+    assert!(it.leader(group).unwrap().1.config().election_timeout.as_millis() > 200);
+    assert_eq!(backup.election_timeout_ms, 200);
 }
