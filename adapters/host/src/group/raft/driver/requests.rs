@@ -119,7 +119,9 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         ask: Ask<S::Command, S::Query>,
         io: &mut impl Io,
     ) {
-        let (number, leads) = (from.1, self.core.replica().raft().leads());
+        let replica = self.core.replica();
+        let (number, leads) = (from.1, replica.raft().leads());
+        let is_new_leader = leads && replica.applied().entry.term != replica.raft().term();
         let body = match ask {
             Ask::Submit(_) | Ask::Query(_) => return, // `request` collects these.
             Ask::Status if number == diagnostics::UNSIGNED_STATE && self.has_epochs => {
@@ -138,6 +140,10 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             Ask::Members => ReplyBody::Members(self.members()),
             Ask::Join { .. } | Ask::Leave { .. } if self.has_epochs => {
                 ReplyBody::Rejected(crate::signing::words::NO_ROSTER.to_owned())
+            }
+            // Until a leader has applied an entry of its term, its roster may lack committed changes.
+            Ask::Join { .. } | Ask::Leave { .. } if is_new_leader => {
+                ReplyBody::Busy("the leader has just been elected; ask again".to_owned())
             }
             Ask::Join { replaces: Some(old), life, .. } if self.is_heard(now, life.node, old) => {
                 ReplyBody::Busy(format!(
