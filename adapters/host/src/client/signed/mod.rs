@@ -85,6 +85,8 @@ struct Pending {
     /// The names that it had under the same number in earlier councils, one for each change of the members.
     former_names: Vec<Digest>,
     refusals: SortedMap<Slot, Refusal>,
+    /// For each member that has answered a read before it told its interface: the number of the read, and the answer.
+    early: SortedMap<Slot, (u64, broadcast::Answer<Vec<u8>>)>,
     /// How often it was sent with a new number.
     attempts: u32,
     /// When it was last sent earlier than planned.
@@ -316,6 +318,7 @@ impl Caller {
             path: shared::EMPTY.to_vec(),
             former_names: Vec::new(),
             refusals: SortedMap::new(),
+            early: SortedMap::new(),
             attempts: 0,
             hurried_at: now.mono,
         });
@@ -362,6 +365,7 @@ impl Caller {
         let Some(pending) = &mut self.pending else { return };
         (pending.numbered_at, pending.signed, pending.unsigned) = (None, None, None);
         pending.former_names.clear();
+        pending.early.clear();
         pending.refusals.clear();
         let (kind, give_up) = (pending.kind, pending.give_up_at.since(now.mono));
         let (members, resend) = (self.group.members, self.group.resend);

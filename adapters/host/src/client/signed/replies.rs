@@ -48,7 +48,8 @@ impl Caller {
                 let Some(place) = callers.iter().position(|it| it.client == reply.client) else {
                     return false;
                 };
-                if awaited.iter().any(|(known, _)| *known == place) {
+                // An interface has the number 0, and may follow the answer.
+                if reply.sequence != 0 && awaited.iter().any(|(known, _)| *known == place) {
                     return false; // A member has one answer to a request.
                 }
                 let length = callers[place].sift::<S>(now, reply, &mut calls);
@@ -67,6 +68,7 @@ impl Caller {
     fn sift<S: Service>(&mut self, now: Now, reply: &Reply, out: &mut Vec<Call>) -> Option<usize> {
         self.note_support(reply);
         self.note_interface::<S>(reply, out);
+        self.count_early(now, out);
         let pending = self.pending.as_ref().filter(|_| reply.client == self.client)?;
         let (kind, question) = (pending.kind, pending.numbered_at.is_some());
         let is_of_log = reads_the_log(&pending.command);
@@ -119,13 +121,33 @@ impl Caller {
         if reply.entry.index < self.seen && !self.reads_the_log() {
             return;
         }
-        let is_read = self.pending.as_ref().is_some_and(|it| it.kind != Kind::Command);
-        if is_read && !self.fits(reply.from) {
-            return;
-        }
         let at = Position { entry: reply.entry, stamp: reply.stamp };
         let answer = Answer { at, answer: reply.result.get(..length).unwrap_or_default().to_vec() };
-        self.step(now, Input::Reply { from: reply.from, sequence: reply.sequence, answer }, out);
+        self.count_if_fitting(now, reply.from, (reply.sequence, answer), out);
+    }
+
+    /// Counts an answer, or keeps it if it is to a read that is not known to fit this member.
+    fn count_if_fitting(
+        &mut self,
+        now: Now,
+        from: Slot,
+        (sequence, answer): (u64, Answer<Vec<u8>>),
+        out: &mut Vec<Call>,
+    ) {
+        let fits = self.fits(from);
+        if let Some(read) = self.pending.as_mut().filter(|it| !fits && it.kind != Kind::Command) {
+            read.early.insert(from, (sequence, answer));
+        } else {
+            self.step(now, Input::Reply { from, sequence, answer }, out);
+        }
+    }
+
+    /// Counts the answers that were kept, if the read is now known to fit their members.
+    fn count_early(&mut self, now: Now, out: &mut Vec<Call>) {
+        let Some(pending) = &mut self.pending else { return };
+        for (from, answer) in std::mem::take(&mut pending.early) {
+            self.count_if_fitting(now, from, answer, out);
+        }
     }
 
     /// Whether the answer has a position in another log than the council's.

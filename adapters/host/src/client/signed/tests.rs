@@ -64,14 +64,21 @@ struct Scene {
     first: u8,
     now: Now,
     out: Vec<Call>,
+    /// If set, replies are collected here and not delivered.
+    batch: Option<Vec<Reply>>,
 }
 
 impl Scene {
     fn asking(kind: Kind) -> Self {
         let (keys, client) = (Arc::new(keys(99)), ClientId::new(1));
         let caller = Caller::new(&council(0), keys, client, 1, Span::secs(5), 1).unwrap();
-        let mut it =
-            Self { caller: caller.checking(true), first: 0, now: Now::mono(0), out: Vec::new() };
+        let mut it = Self {
+            caller: caller.checking(true),
+            first: 0,
+            now: Now::mono(0),
+            out: Vec::new(),
+            batch: None,
+        };
         assert!(it.caller.ask(it.now, kind, ASKED, &mut it.out));
         it
     }
@@ -101,7 +108,10 @@ impl Scene {
             let signer = Signer::new(keys(self.first + slot), &roll, group.scope, Slot::new(slot));
             let is_stale = !to.command.starts_with(ASKED);
             let reply = signer.unwrap().reply(to.client, to.sequence, at, &result, is_stale);
-            self.caller.hear::<Hosted<Own>>(self.now, reply.unwrap(), &mut self.out);
+            match &mut self.batch {
+                Some(batch) => batch.push(reply.unwrap()),
+                None => self.caller.hear::<Hosted<Own>>(self.now, reply.unwrap(), &mut self.out),
+            }
         }
     }
 
@@ -201,8 +211,14 @@ fn a_read_is_refused_although_a_liar_confirms_the_first_answer() {
 
 #[test]
 fn a_read_that_fits_ends_when_answers_overtake_interfaces() {
-    let mut it = Scene::asking(Kind::Read);
-    it.reply(&[0, 1, 2, 3], &it.request().unwrap(), &Answered::<(), ()>::Read(()));
-    it.tell::<Own>(&[0, 1, 2, 3]);
-    assert!(matches!(it.out.last(), Some(Call::Done(Outcome::Done(_)))) && !it.is_refused());
+    for batch in [None, Some(Vec::new())] {
+        let mut it = Scene { batch, ..Scene::asking(Kind::Read) };
+        it.reply(&[0, 1, 2, 3], &it.request().unwrap(), &Answered::<(), ()>::Read(()));
+        it.tell::<Own>(&[0, 1, 2, 3]);
+        let (callers, batch) =
+            (std::slice::from_mut(&mut it.caller), it.batch.take().unwrap_or_default());
+        Caller::hear_all::<Hosted<Own>>(callers, it.now, batch, |_, call| it.out.push(call));
+        assert!(matches!(it.out.last(), Some(Call::Done(Outcome::Done(_)))) && !it.is_refused());
+        assert_eq!(it.out.iter().filter(|it| matches!(it, Call::Done(_))).count(), 1);
+    }
 }
