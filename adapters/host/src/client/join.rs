@@ -7,6 +7,7 @@ use crate::config::Config;
 use crate::disk::folder::{self, Folder, Identity, Membership};
 use crate::disk::log::{Log, Options};
 use crate::disk::{Disk, RealDisk};
+use crate::storage::group_file;
 use crate::storage::store::{OpenError, address_of, bytes_of_page};
 use crate::wire::protocol::{Ask, ReplyBody};
 use quorate::id::{GroupId, Incarnation, NodeId, Slot};
@@ -112,6 +113,7 @@ impl<D: Disk> Joining<D> {
     /// [`NotJoined::Open`].
     pub fn replace(&mut self, lost: Incarnation) -> Result<(), NotJoined> {
         self.folder.raise_incarnation(lost.number()).map_err(failed)?;
+        group_file::forget_refusal(self.folder.root()).map_err(|error| failed(error.into()))?;
         self.id.incarnation = Incarnation::new(self.folder.incarnation());
         self.replaces = Some(lost);
         Ok(())

@@ -4,7 +4,7 @@ use crate::harness::files::{raft_config, raft_file};
 use crate::harness::peers::open_and_acquire;
 use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
 use quorate::id::{Incarnation, NodeId};
-use quorate::membership::roster::MemberId;
+use quorate_host::client::admin::Next;
 use quorate_host::client::join::Joining;
 use quorate_host::config::settings::Settings;
 use quorate_host::disk::folder::Identity;
@@ -14,6 +14,7 @@ use quorate_host::storage::platform::Platform as _;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::introduction::FirstFrame;
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request, Welcome};
+use std::time::Duration;
 
 const KIND: Of = Of::Raft(3);
 const ACCEPTED: &str = "is used because every other member has accepted it";
@@ -189,16 +190,24 @@ fn ask_leader(world: &mut World, ask: Ask<(), ()>) -> ReplyBody<(), ()> {
 }
 
 fn join(world: &mut World, id: u8, voters: u8) {
-    let (computer, config) = (Computer::new(id), raft_config(&file(id, voters)));
+    join_on(world, (id, voters), Computer::new(id), None);
+}
+
+fn join_on(
+    world: &mut World,
+    (id, voters): (u8, u8),
+    computer: Computer,
+    lost: Option<Incarnation>,
+) {
+    let config = raft_config(&file(id, voters));
     let data = &config.node.data;
     let folder = computer.data_folder(data, Identity { group: 1, node: id.into() }).unwrap();
-    let incarnation = Incarnation::new(folder.incarnation());
     let log = computer.open(&data.join("log")).unwrap();
-    let joining = Joining::open_on(&config, folder, |_| Ok(log)).unwrap().unwrap();
-    let life = MemberId { node: NodeId::new(id.into()), incarnation };
-    let socket = ([127, 0, 0, 1], 7_000 + u16::from(id)).into();
-    let address = quorate_host::wire::address_book::address_of(socket);
-    joining.settle(ask_leader(world, Ask::Join { life, address, replaces: None })).unwrap();
+    let mut joining = Joining::open_on(&config, folder, |_| Ok(log)).unwrap().unwrap();
+    lost.into_iter().for_each(|it| joining.replace(it).unwrap());
+    let mut request = joining.request(&["leader".to_owned()], Duration::from_secs(5));
+    let Next::Ask { ask, .. } = request.next(Duration::ZERO) else { panic!("it asks nothing") };
+    joining.settle(ask_leader(world, ask)).unwrap();
     start(world, (id, voters), computer);
     world.pass(2_000);
 }
@@ -258,4 +267,50 @@ fn a_copy_does_not_wait_for_a_member_that_left_before_it_was_made() {
     start(&mut world, (copied, 3), copy);
     world.pass(3_000);
     assert_eq!(world[copied].said(ACCEPTED), 1, "{:#?}", world[copied].log);
+}
+
+/// A follower has acknowledged lease 7, and returns with a snapshot of its volume from before the first entry. The leader has refused it.
+fn after_refusing_a_blank_snapshot() -> (World, [u8; 3]) {
+    let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+    let mut snapshots = Vec::from([1, 2, 3].map(|id| world[id].computer.volume_snapshot()));
+    world.pass(3_000);
+    let keeper = world.leader();
+    let [copied, behind] = beside(keeper);
+    world.cut(behind, [copied, keeper]);
+    assert!(world.grants(keeper, 7, 1));
+    world.crash(copied);
+    world.start(KIND, copied, snapshots.remove(usize::from(copied - 1)));
+    world.pass(1_000);
+    assert!(world[copied].failure().contains("older data"));
+    world.cuts.clear();
+    (world, [copied, keeper, behind])
+}
+
+#[test]
+fn a_snapshot_from_before_the_first_entry_stays_refused_after_a_restart() {
+    let (mut world, [copied, keeper, behind]) = after_refusing_a_blank_snapshot();
+    world.cut(keeper, [copied, behind]);
+    for _ in 0..3 {
+        let computer = world.crash(copied);
+        world.start(KIND, copied, computer);
+        world.pass(5_000);
+        assert!(!grants_again(&mut world, &[behind]));
+        assert!(world[copied].failure().contains("older data"));
+    }
+    world.crash(copied);
+    world.cuts.clear();
+    has_kept_the_lease(&mut world);
+}
+
+#[test]
+fn a_refused_snapshot_without_entries_can_replace_its_node() {
+    let (mut world, [copied, keeper, _]) = after_refusing_a_blank_snapshot();
+    let computer = world.crash(copied);
+    world.pass(3_000);
+    let roster = world[keeper].server.replica::<quorate::lease::Table>().unwrap().roster();
+    let lost = roster.latest(NodeId::new(copied.into())).map(|it| it.1.life.incarnation);
+    join_on(&mut world, (copied, 3), computer, lost);
+    world.pass(3_000);
+    world.crash(keeper);
+    has_kept_the_lease(&mut world);
 }

@@ -197,6 +197,12 @@ impl<D: Disk> Folder<D> {
         self.content.incarnation
     }
 
+    /// The disk with the files at the top of the folder.
+    #[cfg(feature = "node")]
+    pub(crate) const fn root(&self) -> &D {
+        &self.disk
+    }
+
     /// The node's membership in its group, once it has one.
     pub fn membership(&self) -> Option<Membership> {
         self.content.membership

@@ -79,10 +79,19 @@ impl Computer {
 
     /// A computer that has a copy of this one's files.
     pub(crate) fn copy(&self) -> Self {
+        self.duplicate(true)
+    }
+
+    /// A copy that the platform does not notice, such as a snapshot of a volume.
+    pub(crate) fn volume_snapshot(&self) -> Self {
+        self.duplicate(false)
+    }
+
+    fn duplicate(&self, is_noticed: bool) -> Self {
         let (it, mut own) = (Self::new(0), self.state());
         let mut state = it.state();
         (state.id, state.rng, state.folders) =
-            (own.id, Rng::new(own.rng.draw()), own.folders.copy(true));
+            (own.id, Rng::new(own.rng.draw()), own.folders.copy(is_noticed));
         drop(state);
         it
     }

@@ -90,19 +90,27 @@ impl GroupRecord {
         let said = format!("node {} at {}: {why}", ends.to, ends.address);
         if !self.gate.refused(&book.members, ends.to, by.as_ref(), refusal.for_gate()) {
             if self.gate.objection().is_some() {
+                // A copy from before the first entry has forgotten promises too, and its next start may not reach this member.
+                if *refusal == Refusal::Outdated {
+                    self.store_outdated(&said);
+                }
                 self.objection.get_or_insert(said);
             }
             return Err(NoLink::Misfit(why));
         }
         Err(NoLink::Over(match refusal {
             Refusal::Outdated => {
-                self.outdated = Some(format!("{said}; the node stops"));
-                self.keep();
+                self.store_outdated(&said);
                 Gone::Outlived(self.gate.me.node.incarnation)
             }
             Refusal::Hello(Welcome::Outlived { by }) => Gone::Outlived(*by),
             _ => Gone::Left,
         }))
+    }
+
+    fn store_outdated(&mut self, said: &str) {
+        self.outdated = Some(format!("{said}; the node stops"));
+        self.keep();
     }
 
     /// Why the node must end, if its data folder is a copy or older than what peers remember.

@@ -99,7 +99,7 @@ impl GroupRecord {
         let mut file = file.and_then(decode).unwrap_or_default();
         let open = if is_strict { Gate::open_strict } else { Gate::open };
         let gate = open(file.for_gate(), since, me.for_gate());
-        let outdated = file.outdated.take().filter(|_| !gate.asks());
+        let outdated = file.outdated.take();
         let mut record = Self { gate, outdated, ..Self::unused(me.node, me.slot) };
         record.decide(|_| ());
         record
