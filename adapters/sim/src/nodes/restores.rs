@@ -3,6 +3,7 @@
 use super::coverage::ServerMark;
 use super::data_folder::DataFolder;
 use super::deployment::{Deployment, self_name};
+use super::faults::Fault;
 use super::files::GROUP;
 use super::node::{Damage, Node};
 use super::state;
@@ -35,6 +36,10 @@ impl Deployment {
         let all = Vec::from_iter((0..self.nodes.len()).filter(is_of_group));
         let restored = self.lose_group(&all)?;
         let is_calm = self.world.rng.below(2) == 0;
+        // Random faults hardly ever part two restored nodes for long enough that both lead.
+        if !is_calm && self.world.rng.below(3) == 0 {
+            self.fault_for(Fault::CutOff, restored[0], STARTS)?;
+        }
         let mut waiting = restored.clone();
         let end = self.world.now + STARTS;
         while self.world.now < end {
