@@ -96,7 +96,7 @@ mod nodes {
         let of_servers = [&of_processes[..], &of_disks, &of_network, &of_restores].concat();
         meets(
             Kind::Raft,
-            &[0, 2, 1, 27, 3, 9, 187],
+            &[0, 2, 1, 4, 5, 77, 265],
             &[of_data, of_addresses, usual].concat(),
             &of_servers,
         );
