@@ -314,3 +314,79 @@ fn a_refused_snapshot_without_entries_can_replace_its_node() {
     world.crash(keeper);
     has_kept_the_lease(&mut world);
 }
+
+/// A founder is removed while another one is cut off. Then a snapshot of it from before the first entry is refused, and starts again.
+fn restart_a_blank_snapshot_of_a_former_member(refusal: &str, retire: fn(&mut World, u8)) {
+    let mut world = World::new(Elsewhere::Refuses);
+    (1..=3).for_each(|id| start(&mut world, (id, 3), Computer::new(id)));
+    let mut snapshots = Vec::from([1, 2, 3].map(|id| world[id].computer.volume_snapshot()));
+    world.pass(3_000);
+    let keeper = world.leader();
+    let [copied, behind] = beside(keeper);
+    world.cut(behind, 1..=5);
+    retire(&mut world, copied);
+    assert!(world.grants(keeper, 7, 1));
+    start(&mut world, (copied, 3), snapshots.remove(usize::from(copied - 1)));
+    world.pass(1_000);
+    assert!(world[copied].failure().contains(refusal), "{}", world[copied].failure());
+    let computer = world.crash(copied);
+    world.cuts.clear();
+    [copied, behind].into_iter().for_each(|id| world.cut(id, [keeper, 4, 5]));
+    start(&mut world, (copied, 3), computer);
+    world.pass(5_000);
+    assert!(world.has_lease_at(keeper, GROUP, 7));
+    assert!(!grants_again(&mut world, &[behind]), "lease 7 has two holders");
+}
+
+#[test]
+fn a_blank_snapshot_of_a_removed_founder_stays_refused_after_a_restart() {
+    restart_a_blank_snapshot_of_a_former_member("no such member", |world, id| {
+        join(world, 4, 3);
+        remove(world, id);
+        world.crash(id);
+    });
+}
+
+fn joining(id: u8, computer: &Computer) -> Joining<crate::harness::computer::Watched> {
+    let config = raft_config(&file(id, 3));
+    let data = &config.node.data;
+    let folder = computer.data_folder(data, Identity { group: 1, node: id.into() }).unwrap();
+    let log = computer.open(&data.join("log")).unwrap();
+    Joining::open_on(&config, folder, |_| Ok(log)).unwrap().unwrap()
+}
+
+#[test]
+fn a_replacement_that_keeps_the_incarnation_keeps_the_refusal() {
+    let (mut world, [copied, keeper, behind]) = after_refusing_a_blank_snapshot();
+    world.cut(keeper, [copied, behind]);
+    let computer = world.crash(copied);
+    let _ = joining(copied, &computer).replace(Incarnation::new(1));
+    world.start(KIND, copied, computer);
+    world.pass(5_000);
+    assert!(!grants_again(&mut world, &[behind]), "lease 7 has two holders");
+}
+
+#[test]
+fn a_blank_snapshot_that_is_refused_late_ends() {
+    let mut world = World::of(KIND, 1..=2, Elsewhere::Refuses);
+    let mut snapshots = Vec::from([1, 2].map(|id| world[id].computer.volume_snapshot()));
+    world.pass(6_000);
+    let keeper = world.leader();
+    let copied = 3 - keeper;
+    assert!(world.grants(keeper, 7, 1));
+    world.pass(2_000);
+    world.crash(copied);
+    world.cut(keeper, [copied, 3]);
+    world.start(KIND, copied, snapshots.remove(usize::from(copied - 1)));
+    // The snapshot stops asking after 3 s. The third founder still asks then, so there is no election.
+    world.pass(2_500);
+    world.start(KIND, 3, Computer::new(3));
+    world.pass(1_000);
+    world.cuts.remove(&(copied, keeper));
+    world.pass(1_500);
+    assert!(world[copied].said("older data") > 0 || world[copied].stopped.is_some());
+    assert!(!world[3].server.raft().unwrap().leads());
+    world.pass(5_000);
+    let running = Vec::from_iter([copied, 3].into_iter().filter(|id| world[*id].stopped.is_none()));
+    assert!(!grants_again(&mut world, &running), "{:#?}", world[copied].log);
+}
