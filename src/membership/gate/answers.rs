@@ -119,7 +119,9 @@ impl Gate {
             self.ends.retain(|node, _| book.names(*node));
         }
         let _ = self.ends.insert(to, is_proved);
-        let has_forgotten = is_proved && refusal == Refusal::Outdated;
+        // A founder without entries has no identity to compare. The member that refuses it has matched its incarnation.
+        let is_behind = !self.me.is_founded && by.is_some_and(|by| by.is_founded);
+        let has_forgotten = (is_proved || is_behind) && refusal == Refusal::Outdated;
         has_forgotten || self.is_over(book)
     }
 

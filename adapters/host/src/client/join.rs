@@ -94,6 +94,11 @@ impl<D: Disk> Joining<D> {
             }
             folder.forget_membership().map_err(failed)?;
         }
+        if let Some(bytes) = group_file::without_refusal(folder.root()) {
+            // In this order: the refusal holds for as long as the folder has the incarnation that was refused.
+            folder.raise_incarnation(folder.incarnation()).map_err(failed)?;
+            group_file::write(folder.root(), &bytes).map_err(|error| failed(error.into()))?;
+        }
         let incarnation = Incarnation::new(folder.incarnation());
         let id = MemberId { node: NodeId::new(config.node.id), incarnation };
         let address = address_of(&config.node).map_err(NotJoined::Open)?;
@@ -113,7 +118,6 @@ impl<D: Disk> Joining<D> {
     /// [`NotJoined::Open`].
     pub fn replace(&mut self, lost: Incarnation) -> Result<(), NotJoined> {
         self.folder.raise_incarnation(lost.number()).map_err(failed)?;
-        group_file::forget_refusal(self.folder.root()).map_err(|error| failed(error.into()))?;
         self.id.incarnation = Incarnation::new(self.folder.incarnation());
         self.replaces = Some(lost);
         Ok(())

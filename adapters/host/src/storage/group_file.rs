@@ -68,10 +68,10 @@ pub(crate) fn is_outdated(data: &Path) -> bool {
     read_in(data).and_then(decode).is_some_and(|it| it.outdated.is_some())
 }
 
-/// Removes that refusal from the file. It does not hold for a new incarnation, which has promised nothing.
-pub(crate) fn forget_refusal(disk: &impl Disk) -> Result<(), disk::Error> {
-    let refused = read(disk).and_then(decode).filter(|it| it.outdated.is_some());
-    refused.map_or(Ok(()), |it| write(disk, &encode(&Kept { outdated: None, ..it })))
+/// The bytes of the file without that refusal, if it has one.
+pub(crate) fn without_refusal(disk: &impl Disk) -> Option<Vec<u8>> {
+    let refused = read(disk).and_then(decode).filter(|it| it.outdated.is_some())?;
+    Some(encode(&Kept { outdated: None, ..refused }))
 }
 
 /// The identity in that file, if this node is the only founder of the group and has met no other member.

@@ -356,7 +356,7 @@ fn joining(id: u8, computer: &Computer) -> Joining<crate::harness::computer::Wat
 }
 
 #[test]
-fn a_replacement_that_keeps_the_incarnation_keeps_the_refusal() {
+fn a_replacement_of_a_lower_incarnation_lets_no_refused_snapshot_in() {
     let (mut world, [copied, keeper, behind]) = after_refusing_a_blank_snapshot();
     world.cut(keeper, [copied, behind]);
     let computer = world.crash(copied);

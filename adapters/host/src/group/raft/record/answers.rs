@@ -91,8 +91,14 @@ impl GroupRecord {
         if !self.gate.refused(&book.members, ends.to, by.as_ref(), refusal.for_gate()) {
             if self.gate.objection().is_some() {
                 // A copy from before the first entry has forgotten promises too, and its next start may not reach this member.
-                if *refusal == Refusal::Outdated {
-                    self.store_outdated(&said);
+                match refusal {
+                    Refusal::Outdated => self.store_outdated(&said),
+                    Refusal::Hello(Welcome::Departed | Welcome::Outlived { .. }) => {
+                        self.store_outdated(&format!(
+                            "{said}; a founder needs an empty data folder after this"
+                        ));
+                    }
+                    _ => {}
                 }
                 self.objection.get_or_insert(said);
             }
