@@ -25,8 +25,8 @@ pub(crate) struct Kept {
     /// The founders of the group, in rising order.
     pub(crate) founders: Vec<NodeId>,
     pub(crate) peers: SortedMap<NodeId, Remembered>,
-    /// Set for good once a member has said that this data folder is a copy or was replaced by older data, or the node has given
-    /// way to another group.
+    /// Set for this incarnation once a member has said that this data folder is a copy or was replaced by older data, or the node has given
+    /// way to another group. A founder without entries also stores here that it was removed or replaced.
     pub(crate) outdated: Option<String>,
 }
 

@@ -119,7 +119,7 @@ impl GroupRecord {
         self.keep();
     }
 
-    /// Why the node must end, if its data folder is a copy or older than what peers remember.
+    /// Why the node must end, if it has stored a refusal.
     pub(crate) fn outdated(&self) -> Option<&str> {
         self.outdated.as_deref()
     }
