@@ -94,7 +94,8 @@ impl<D: Disk> Joining<D> {
             }
             folder.forget_membership().map_err(failed)?;
         }
-        if let Some(bytes) = group_file::without_refusal(folder.root()) {
+        let cleared = group_file::without_refusal(folder.root());
+        if let Some(bytes) = cleared.map_err(|error| failed(error.into()))? {
             // In this order: the refusal holds for as long as the folder has the incarnation that was refused.
             folder.raise_incarnation(folder.incarnation()).map_err(failed)?;
             group_file::write(folder.root(), &bytes).map_err(|error| failed(error.into()))?;

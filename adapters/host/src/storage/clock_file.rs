@@ -24,7 +24,7 @@
 //! one after an upgrade from version 0.1.1 or earlier. A host that stores the log by itself must call `Replica::trust_wall_clock_since` or
 //! `Group::with_time_in_doubt`.
 
-use super::platform::{Platform, read_file, replace_file};
+use super::platform::{Platform, read_if_present, replace_file};
 use super::sealed;
 use crate::disk::{self, Disk};
 use crate::observer::recording::Recorder;
@@ -118,9 +118,7 @@ impl Reading {
             if !platform.has(folder)? {
                 return Ok(None);
             }
-            let disk = platform.open(folder)?;
-            let exists = disk.list()?.iter().any(|it| it == FILE);
-            exists.then(|| read_file(&disk, FILE, LONGEST)).transpose()
+            read_if_present(&platform.open(folder)?, FILE, LONGEST)
         };
         Some(read().transpose()?.ok().and_then(|it| sealed::decode(&it)).unwrap_or_default())
     }

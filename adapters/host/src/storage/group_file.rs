@@ -1,6 +1,6 @@
 //! The file `group`: the identity of a group, and what a node remembers of the other members.
 
-use super::platform::{read_file, replace_file};
+use super::platform::{read_if_present, replace_file};
 use super::sealed;
 use crate::disk::transient::repeat;
 use crate::disk::{self, Disk};
@@ -69,9 +69,9 @@ pub(crate) fn is_outdated(data: &Path) -> bool {
 }
 
 /// The bytes of the file without that refusal, if it has one.
-pub(crate) fn without_refusal(disk: &impl Disk) -> Option<Vec<u8>> {
-    let refused = read(disk).and_then(decode).filter(|it| it.outdated.is_some())?;
-    Some(encode(&Kept { outdated: None, ..refused }))
+pub(crate) fn without_refusal(disk: &impl Disk) -> Result<Option<Vec<u8>>, disk::Error> {
+    let refused = read(disk)?.and_then(decode).filter(|it| it.outdated.is_some());
+    Ok(refused.map(|it| encode(&Kept { outdated: None, ..it })))
 }
 
 /// The identity in that file, if this node is the only founder of the group and has met no other member.
@@ -92,12 +92,12 @@ pub(crate) fn decode(bytes: Vec<u8>) -> Option<Kept> {
     sealed::decode(&bytes)
 }
 
-/// The content of the file, if there is one.
-pub(crate) fn read(disk: &impl Disk) -> Option<Vec<u8>> {
-    read_file(disk, FILE, LONGEST).ok()
+/// The content of the file, if there is one. A node does not start after an error, because the file may hold a refusal.
+pub(crate) fn read(disk: &impl Disk) -> Result<Option<Vec<u8>>, disk::Error> {
+    read_if_present(disk, FILE, LONGEST)
 }
 
-/// The same, without opening the folder. The file may say that the folder is outdated, so this tries again if too many files are open.
+/// The content, without opening the folder, if it can be read. It may hold a refusal, so this tries again if too many files are open.
 pub(crate) fn read_in(data: &Path) -> Option<Vec<u8>> {
     repeat(|| std::fs::read(data.join(FILE))).ok()
 }

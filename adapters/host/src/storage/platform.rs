@@ -234,6 +234,15 @@ pub(crate) fn read_file(disk: &impl Disk, name: &str, most: u64) -> Result<Vec<u
     disk.read_at(&file, 0, &mut bytes).map(|()| bytes)
 }
 
+/// The same for a file that may be missing. One that exists and cannot be read is an error.
+pub(crate) fn read_if_present(
+    disk: &impl Disk,
+    name: &str,
+    most: u64,
+) -> Result<Option<Vec<u8>>, disk::Error> {
+    disk.list()?.iter().any(|it| it == name).then(|| read_file(disk, name, most)).transpose()
+}
+
 /// Replaces a file durably. A crash may leave the `draft`, which the next call replaces.
 pub(crate) fn replace_file(
     disk: &impl Disk,

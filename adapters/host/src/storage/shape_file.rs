@@ -1,6 +1,6 @@
 //! The file `application`, which has the name of a folder's application and the shapes of its types. Earlier releases ignore it.
 
-use super::platform::{Platform, read_file, replace_file};
+use super::platform::{Platform, read_if_present, replace_file};
 use super::sealed;
 use super::store::OpenError;
 use crate::config::ServerConfig;
@@ -39,9 +39,7 @@ fn read(platform: &impl Platform, data: &Path) -> Result<Option<Stored>, OpenErr
         if !platform.has(data)? {
             return Ok(None);
         }
-        let disk = platform.open(data)?;
-        let exists = disk.list()?.iter().any(|it| it == APPLICATION);
-        exists.then(|| read_file(&disk, APPLICATION, MOST)).transpose()
+        read_if_present(&platform.open(data)?, APPLICATION, MOST)
     };
     let bytes = bytes().map_err(|it| OpenError::Folder(it.into()))?;
     let damaged = || refusal(data, "the file that names its application is damaged");

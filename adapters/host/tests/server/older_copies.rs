@@ -1,6 +1,6 @@
 //! A member of a single group whose copy lacks entries, although all members that it knows accept it.
 
-use crate::harness::files::{raft_config, raft_file};
+use crate::harness::files::{self, raft_config, raft_file};
 use crate::harness::peers::open_and_acquire;
 use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
 use quorate::id::{Incarnation, NodeId};
@@ -300,6 +300,26 @@ fn a_snapshot_from_before_the_first_entry_stays_refused_after_a_restart() {
     world.crash(copied);
     world.cuts.clear();
     has_kept_the_lease(&mut world);
+}
+
+#[test]
+fn a_node_that_cannot_read_its_refusal_does_not_start() {
+    let (mut world, [copied, keeper, behind]) = after_refusing_a_blank_snapshot();
+    world.cut(keeper, [copied, behind]);
+    let computer = world.crash(copied);
+    for opens in 0.. {
+        computer.state().unreadable = Some(("group", opens));
+        let error = files::open((KIND, copied), Settings::default(), &computer, world.now()).err();
+        if computer.state().unreadable.take().is_some() {
+            assert!(opens > 0);
+            break;
+        }
+        let text = error.expect("the node has started without its file").to_string();
+        assert!(text.contains("group") && text.contains("it is broken"), "{text}");
+    }
+    world.start(KIND, copied, computer);
+    world.pass(5_000);
+    assert!(world[copied].failure().contains("older data"));
 }
 
 #[test]

@@ -13,8 +13,8 @@ use crate::observer::recording::{Head, Recorder};
 use crate::service::{Service, rules};
 use crate::storage::backup::positions;
 use crate::storage::clock_file::{Boot, ClockWatch};
-use crate::storage::files;
 use crate::storage::platform::{Os, Platform};
+use crate::storage::{files, group_file};
 use crate::wire::protocol::LogWrite;
 use quorate::id::{Index, NodeId, Slot};
 use quorate::limits::Limits;
@@ -111,6 +111,8 @@ fn disks_at<P: Platform>(
     let (data, identity) =
         (&config.node.data, Identity { group: config.group.id, node: config.node.id });
     let mut folder = platform.data_folder(data, identity).map_err(OpenError::Folder)?;
+    // `Context::of_node` reads this file later, and cannot report a failure.
+    group_file::read(folder.root()).map_err(|error| OpenError::Folder(error.into()))?;
     membership_of(config, &mut folder, seat)?;
     if let Some(limits) = limits {
         folder.expect_limits(limits).map_err(OpenError::Folder)?;

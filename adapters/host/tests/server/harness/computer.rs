@@ -34,6 +34,8 @@ pub(crate) struct State {
     /// Writes to paths that contain this fail, or panic.
     pub(crate) fails: Option<&'static str>,
     pub(crate) panics: Option<&'static str>,
+    /// A file, and how often it can still be opened before that fails once.
+    pub(crate) unreadable: Option<(&'static str, usize)>,
     /// How many more folders can be opened before that fails once.
     pub(crate) opens: Option<usize>,
     /// The paths that the present job has written, or the name that it has resolved.
@@ -65,6 +67,7 @@ impl Computer {
             names: BTreeMap::new(),
             fails: None,
             panics: None,
+            unreadable: None,
             opens: None,
             touched: String::new(),
             written: 0,
@@ -237,6 +240,11 @@ impl Disk for Watched {
     }
 
     fn open(&self, name: &str) -> Result<Self::File, Error> {
+        let mut state = self.computer.state();
+        if let Some((file, left)) = state.unreadable.take_if(|it| it.0 == name) {
+            let broken = || Error::new("open", name, io::Error::other("it is broken"));
+            state.unreadable = Some((file, left.checked_sub(1).ok_or_else(broken)?));
+        }
         Ok((self.disk.open(name)?, name.to_owned()))
     }
 
