@@ -22,6 +22,10 @@ use quorate_std::client::Failure as NoStatus;
 use rules::Rules;
 use serde::Serialize;
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+/// How long the command waits for the leader of a hybrid group's next epoch, and the pause between two questions.
+const NEXT_EPOCH: (Duration, Duration) = (Duration::from_secs(2), Duration::from_millis(20));
 
 /// One node's row: its status, or why there is none; and what keeps the node from working, if it says so.
 struct Row {
@@ -49,7 +53,8 @@ struct Row {
 /// Shows the nodes that were given, and then the other members.
 pub(crate) fn run(group: &Group, json: bool) -> Verdict {
     let waiting = Waiting::show("asking the nodes");
-    let rows = ask_all(group, &mut Others::default());
+    let mut rows = ask_all(group, &mut Others::default());
+    await_next_epoch(group, &mut rows);
     drop(waiting);
     if json {
         rows.iter().try_for_each(show_row)?;
@@ -57,9 +62,7 @@ pub(crate) fn run(group: &Group, json: bool) -> Verdict {
         let table = table(&HEAD, &rows.iter().map(cells).collect::<Vec<_>>());
         table.iter().chain(&remarks(&rows)).try_for_each(|line| show(line))?;
     }
-    // Only the nodes that were given decide the exit code, so a script can test one node.
-    let has_no_replica = |row: &Row| row.status.as_ref().is_ok_and(|it| it.role == "none");
-    let rows = if given(&rows).iter().all(has_no_replica) { &rows } else { given(&rows) };
+    let rows = deciding(&rows);
     if rows.iter().any(|row| row.status.is_ok()) {
         let leading = leading(rows);
         return match leading {
@@ -82,6 +85,29 @@ pub(crate) fn run(group: &Group, json: bool) -> Verdict {
             group.timeout
         )),
     })
+}
+
+/// Asks the members of a hybrid group again while none leads, because a healthy group has no leader between two epochs.
+fn await_next_epoch(group: &Group, rows: &mut [Row]) {
+    let (began, patience) = (Instant::now(), NEXT_EPOCH.0.min(group.timeout));
+    let is_hybrid = |row: &Row| row.epoch.is_some();
+    while deciding(rows).iter().any(is_hybrid)
+        && leading(deciding(rows)) == Leading::None
+        && began.elapsed() < patience
+    {
+        std::thread::sleep(NEXT_EPOCH.1);
+        let stale: Vec<_> = rows.iter_mut().filter(|row| is_hybrid(row)).collect();
+        let nodes: Vec<_> = stale.iter().map(|row| row.address.clone()).collect();
+        for (row, fresh) in stale.into_iter().zip(ask(group, &nodes)) {
+            *row = Row { member: row.member, ..fresh };
+        }
+    }
+}
+
+/// The rows that decide the exit code: those that were given, so a script can test one node. If they have no replica, all decide.
+fn deciding(rows: &[Row]) -> &[Row] {
+    let has_no_replica = |row: &Row| row.status.as_ref().is_ok_and(|it| it.role == "none");
+    if given(rows).iter().all(has_no_replica) { rows } else { given(rows) }
 }
 
 /// The rows of the nodes that were given. They come first.

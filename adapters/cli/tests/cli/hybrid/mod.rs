@@ -9,5 +9,6 @@ mod reads;
 mod replacing;
 mod settings;
 mod speakers;
+mod status;
 mod without_quorum;
 mod words;
