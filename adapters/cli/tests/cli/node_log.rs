@@ -19,17 +19,17 @@ fn text_of(line: &str) -> &str {
 
 fn the_log_of_one_node_tells_of_a_killed_leader_and_its_return(runtime: &'static str) {
     let mut group = Group::start(3, runtime);
-    let killed = group.await_leader();
-    let reader = killed % 3 + 1;
     let figure = |group: &Group, node: usize, name: &str| {
         let number = diagnostics::FIGURES;
         let figures = answer(&group.address(node), GroupId::new(1), PATIENCE, number).ok()??;
         let mut lines = figures.lines().filter_map(|line| line.split_once(' '));
         lines.find(|it| it.0 == name).and_then(|it| it.1.parse::<u64>().ok())
     };
-    // An acknowledgement travels on the connection that will be lost.
-    await_some("an acknowledgement", || {
-        figure(&group, killed, &format!("lag_node_{reader}")).filter(|lag| *lag == 0)
+    // An acknowledgement travels on the connection that will be lost. Only a leader has this figure, and the leader may change.
+    let (killed, reader) = await_some("an acknowledgement", || {
+        let leader = group.await_leader();
+        let reader = leader % 3 + 1;
+        (figure(&group, leader, &format!("lag_node_{reader}"))? == 0).then_some((leader, reader))
     });
     group.kill(killed);
     let find = |group: &Group, what: &[String]| {
