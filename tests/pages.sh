@@ -53,15 +53,18 @@ for page in "$@"; do
     } >"$home/page.sh"
     echo "== $page"
     # `timeout` leads a process group, in which are also the nodes that the page has started.
-    (cd "$home/work" && PATH=$home/bin:$PATH exec timeout 120 bash -eux -o pipefail "$home/page.sh") &
+    (cd "$home/work" && PATH=$home/bin:$PATH exec timeout 120 bash -eux -o pipefail "$home/page.sh") >"$home/output" 2>&1 &
     group=$!
     if ! wait "$group"; then
         tail -n 5 "$home"/work/*.log 2>/dev/null || true
         end "$group"
+        # The commands follow the logs, because CI repeats only the last lines of a step.
+        cat "$home/output"
         echo "pages: $page failed; see its last command above"
         exit 1
     fi
     end "$group"
+    cat "$home/output"
     # A node runs in the background, so its end fails no command of the page.
     if grep -rE --include '*.log' '^quorate: |^[^ ]+ ERROR |panicked at' "$home/work"; then
         echo "pages: a node of $page has ended with an error; see its line above"
