@@ -4,8 +4,8 @@ use super::platform::{Platform, read_if_present, replace_file};
 use super::sealed;
 use super::store::OpenError;
 use crate::config::ServerConfig;
+use crate::disk;
 use crate::disk::folder::APPLICATION;
-use crate::disk::{self, Disk as _};
 use crate::service::application::shape::{Program, Stored};
 use std::path::Path;
 
