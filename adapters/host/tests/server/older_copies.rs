@@ -327,16 +327,15 @@ fn a_refused_snapshot_without_entries_can_replace_its_node() {
     let (mut world, [copied, keeper, _]) = after_refusing_a_blank_snapshot();
     let computer = world.crash(copied);
     world.pass(3_000);
-    let roster = world[keeper].server.replica::<quorate::lease::Table>().unwrap().roster();
-    let lost = roster.latest(NodeId::new(copied.into())).map(|it| it.1.life.incarnation);
+    let lost = latest_incarnation(&world, copied);
     join_on(&mut world, (copied, 3), computer, lost);
     world.pass(3_000);
     world.crash(keeper);
     has_kept_the_lease(&mut world);
 }
 
-/// A founder is removed while another one is cut off. Then a snapshot of it from before the first entry is refused, and starts again.
-fn restart_a_blank_snapshot_of_a_former_member(refusal: &str, retire: fn(&mut World, u8)) {
+/// A founder is retired while another one is cut off, and the leader grants lease 7. The snapshot is from before the first entry.
+fn after_retiring(retire: fn(&mut World, u8)) -> (World, [u8; 3], Computer) {
     let mut world = World::new(Elsewhere::Refuses);
     (1..=3).for_each(|id| start(&mut world, (id, 3), Computer::new(id)));
     let mut snapshots = Vec::from([1, 2, 3].map(|id| world[id].computer.volume_snapshot()));
@@ -346,7 +345,13 @@ fn restart_a_blank_snapshot_of_a_former_member(refusal: &str, retire: fn(&mut Wo
     world.cut(behind, 1..=5);
     retire(&mut world, copied);
     assert!(world.grants(keeper, 7, 1));
-    start(&mut world, (copied, 3), snapshots.remove(usize::from(copied - 1)));
+    (world, [copied, keeper, behind], snapshots.remove(usize::from(copied - 1)))
+}
+
+/// That snapshot is refused, and starts again.
+fn restart_a_blank_snapshot_of_a_former_member(refusal: &str, retire: fn(&mut World, u8)) {
+    let (mut world, [copied, keeper, behind], snapshot) = after_retiring(retire);
+    start(&mut world, (copied, 3), snapshot);
     world.pass(1_000);
     assert!(world[copied].failure().contains(refusal), "{}", world[copied].failure());
     let computer = world.crash(copied);
@@ -360,11 +365,13 @@ fn restart_a_blank_snapshot_of_a_former_member(refusal: &str, retire: fn(&mut Wo
 
 #[test]
 fn a_blank_snapshot_of_a_removed_founder_stays_refused_after_a_restart() {
-    restart_a_blank_snapshot_of_a_former_member("no such member", |world, id| {
-        join(world, 4, 3);
-        remove(world, id);
-        world.crash(id);
-    });
+    restart_a_blank_snapshot_of_a_former_member("no such member", remove_founder);
+}
+
+fn remove_founder(world: &mut World, id: u8) {
+    join(world, 4, 3);
+    remove(world, id);
+    world.crash(id);
 }
 
 fn joining(id: u8, computer: &Computer) -> Joining<crate::harness::computer::Watched> {
@@ -409,4 +416,74 @@ fn a_blank_snapshot_that_is_refused_late_ends() {
     world.pass(5_000);
     let running = Vec::from_iter([copied, 3].into_iter().filter(|id| world[*id].stopped.is_none()));
     assert!(!grants_again(&mut world, &running), "{:#?}", world[copied].log);
+}
+
+/// Removes a founder, and lets a later incarnation of it join, which then crashes.
+fn replace_founder(world: &mut World, id: u8) {
+    let lost = latest_incarnation(world, id);
+    remove_founder(world, id);
+    let computer = Computer::new(id);
+    joining(id, &computer).replace(lost.unwrap()).unwrap();
+    join_on(world, (id, 3), computer, None);
+    world.crash(id);
+}
+
+fn latest_incarnation(world: &World, id: u8) -> Option<Incarnation> {
+    let roster = world[world.leader()].server.replica::<quorate::lease::Table>().unwrap().roster();
+    roster.latest(NodeId::new(id.into())).map(|it| it.1.life.incarnation)
+}
+
+#[test]
+fn a_blank_snapshot_of_a_replaced_founder_stays_refused_after_a_restart() {
+    restart_a_blank_snapshot_of_a_former_member("another incarnation", |world, id| {
+        replace_founder(world, id);
+        // The snapshot learns of its successor from the answer to its own introduction.
+        (1..=4).for_each(|from| world.cut_one_way(from, id));
+    });
+}
+
+#[test]
+fn a_refused_snapshot_of_a_removed_founder_can_join() {
+    let (mut world, [copied, keeper, _], snapshot) = after_retiring(remove_founder);
+    start(&mut world, (copied, 3), snapshot);
+    world.pass(1_000);
+    assert!(world[copied].failure().contains("--join"));
+    let computer = world.crash(copied);
+    world.cuts.clear();
+    world.pass(3_000);
+    join_on(&mut world, (copied, 3), computer, None);
+    assert!(world[copied].stopped.is_none());
+    assert_eq!(
+        world[copied].server.raft().unwrap().commit(),
+        world[keeper].server.raft().unwrap().commit()
+    );
+}
+
+#[test]
+fn a_founder_that_loses_power_during_the_founding_is_not_refused() {
+    for (id, millis) in (1..=3).flat_map(|id| (0..400).step_by(19).map(move |it| (id, it))) {
+        let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+        world.pass(millis);
+        let computer = world.crash(id);
+        world.pass(4_000);
+        world.start(KIND, id, computer);
+        world.pass(1_000);
+        assert!(world[id].stopped.is_none(), "{id} at {millis}: {}", world[id].failure());
+    }
+}
+
+#[test]
+fn a_refused_snapshot_of_a_replaced_founder_can_replace_its_successor() {
+    let (mut world, [copied, _, _], snapshot) = after_retiring(replace_founder);
+    (1..=4).for_each(|from| world.cut_one_way(from, copied));
+    start(&mut world, (copied, 3), snapshot);
+    world.pass(1_000);
+    assert!(world[copied].failure().contains("quorate replace"));
+    let computer = world.crash(copied);
+    world.cuts.clear();
+    world.pass(3_000);
+    let lost = latest_incarnation(&world, copied);
+    join_on(&mut world, (copied, 3), computer, lost);
+    assert!(world[copied].stopped.is_none());
+    has_kept_the_lease(&mut world);
 }
