@@ -1,7 +1,7 @@
 //! Takes the answers of peers to this node's introduction, and decides whether their refusals end the node.
 
 use super::{Book, Description, Gate, Objection, Refusal};
-use crate::id::NodeId;
+use crate::id::{EntryId, NodeId};
 use crate::time::{Instant, Span};
 
 /// Why a node does not accept a peer that has accepted it.
@@ -90,8 +90,8 @@ impl Gate {
         Ok(())
     }
 
-    /// Takes the refusal of the introduction to a node, and returns whether it ends this node. After [`Refusal::Outdated`] the host must
-    /// store that. A founder that still asks gets an [objection](Self::objection) instead.
+    /// Takes the refusal of the introduction to a node, and returns whether it ends this node. The host must store a
+    /// [final](Self::is_final) one. A founder that still asks gets an [objection](Self::objection) instead.
     pub fn refused<A>(
         &mut self,
         book: &Book<A>,
@@ -121,8 +121,20 @@ impl Gate {
         let _ = self.ends.insert(to, is_proved);
         // A founder without entries has no identity to compare. The member that refuses it has matched its incarnation.
         let is_behind = !self.me.is_founded && by.is_some_and(|by| by.is_founded);
-        let has_forgotten = (is_proved || is_behind) && refusal == Refusal::Outdated;
+        let has_forgotten = (is_proved || is_behind) && self.is_final(refusal);
         has_forgotten || self.is_over(book)
+    }
+
+    /// Whether one such refusal by a member of its group ends this node for good. A former founder without entries may be a copy that
+    /// has forgotten its promises, and a member that lags would count its vote.
+    pub fn is_final(&self, refusal: Refusal) -> bool {
+        match refusal {
+            Refusal::Outdated => true,
+            Refusal::Departed | Refusal::Outlived { .. } => {
+                self.is_blank() && self.me.last == EntryId::ZERO
+            }
+            _ => false,
+        }
     }
 
     /// Whether the words of peers end this node.

@@ -92,13 +92,12 @@ impl<D: Disk> Joining<D> {
             if membership.since > 0 || !is_log_empty(&mut folder, log).map_err(NotJoined::Open)? {
                 return Ok(None);
             }
-            folder.forget_membership().map_err(failed)?;
-        }
-        let cleared = group_file::without_refusal(folder.root());
-        if let Some(bytes) = cleared.map_err(|error| failed(error.into()))? {
-            // In this order: the refusal holds for as long as the folder has the incarnation that was refused.
-            folder.raise_incarnation(folder.incarnation()).map_err(failed)?;
-            group_file::write(folder.root(), &bytes).map_err(|error| failed(error.into()))?;
+            // An incarnation that was refused never takes part again.
+            if group_file::has_refusal(folder.root()).map_err(|error| failed(error.into()))? {
+                folder.begin_incarnation_after(folder.incarnation()).map_err(failed)?;
+            } else {
+                folder.forget_membership().map_err(failed)?;
+            }
         }
         let incarnation = Incarnation::new(folder.incarnation());
         let id = MemberId { node: NodeId::new(config.node.id), incarnation };
@@ -159,6 +158,7 @@ impl<D: Disk> Joining<D> {
         else {
             return Err(Failure::nonsense().into());
         };
+        group_file::clear_refusal(self.folder.root()).map_err(|error| failed(error.into()))?;
         // In this order: once the membership is recorded the node has joined, and it needs the addresses.
         self.folder.keep_members(&bytes_of_page(&page)).map_err(|error| failed(error.into()))?;
         let membership = Membership {

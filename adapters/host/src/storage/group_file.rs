@@ -9,6 +9,7 @@ use quorate::__private::gate::{self, Remembered};
 use quorate::id::NodeId;
 use serde::{Deserialize, Serialize};
 use std::fmt::Debug;
+use std::io;
 use std::path::Path;
 
 /// The name of the file in the data folder, and of the one that replaces it.
@@ -17,6 +18,8 @@ pub(crate) const FILE: &str = "group";
 const TEMPORARY: &str = "group.tmp";
 /// The most bytes that are read of the file. A whole one is shorter.
 const LONGEST: u64 = 1 << 20;
+const DAMAGED: &str = "the file is damaged; if no member has ever refused this data folder, remove the file, and otherwise empty the \
+    folder and replace the node";
 
 /// What the file holds.
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
@@ -68,10 +71,15 @@ pub(crate) fn is_outdated(data: &Path) -> bool {
     read_in(data).and_then(decode).is_some_and(|it| it.outdated.is_some())
 }
 
-/// The bytes of the file without that refusal, if it has one.
-pub(crate) fn without_refusal(disk: &impl Disk) -> Result<Option<Vec<u8>>, disk::Error> {
+/// The same for an open folder.
+pub(crate) fn has_refusal(disk: &impl Disk) -> Result<bool, disk::Error> {
+    Ok(read(disk)?.and_then(decode).is_some_and(|it| it.outdated.is_some()))
+}
+
+/// Removes that refusal, once the group has accepted a later incarnation.
+pub(crate) fn clear_refusal(disk: &impl Disk) -> Result<(), disk::Error> {
     let refused = read(disk)?.and_then(decode).filter(|it| it.outdated.is_some());
-    Ok(refused.map(|it| encode(&Kept { outdated: None, ..it })))
+    refused.map_or(Ok(()), |it| write(disk, &encode(&Kept { outdated: None, ..it })))
 }
 
 /// The identity in that file, if this node is the only founder of the group and has met no other member.
@@ -94,7 +102,16 @@ pub(crate) fn decode(bytes: Vec<u8>) -> Option<Kept> {
 
 /// The content of the file, if there is one. A node does not start after an error, because the file may hold a refusal.
 pub(crate) fn read(disk: &impl Disk) -> Result<Option<Vec<u8>>, disk::Error> {
-    read_if_present(disk, FILE, LONGEST)
+    // An earlier release wrote the file without fsync, so a loss of power could leave it empty or full of zeros.
+    let bytes = read_if_present(disk, FILE, LONGEST)?.filter(|it| it.iter().any(|byte| *byte != 0));
+    if bytes.as_deref().is_some_and(|it| sealed::decode::<Kept>(it).is_none()) {
+        return Err(disk::Error::new(
+            "read",
+            FILE,
+            io::Error::new(io::ErrorKind::InvalidData, DAMAGED),
+        ));
+    }
+    Ok(bytes)
 }
 
 /// The content, without opening the folder, if it can be read. It may hold a refusal, so this tries again if too many files are open.

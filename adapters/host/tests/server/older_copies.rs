@@ -487,3 +487,82 @@ fn a_refused_snapshot_of_a_replaced_founder_can_replace_its_successor() {
     assert!(world[copied].stopped.is_none());
     has_kept_the_lease(&mut world);
 }
+
+#[test]
+fn a_blank_snapshot_that_the_leader_takes_for_its_successor_stays_refused_after_a_restart() {
+    restart_a_blank_snapshot_of_a_former_member("another incarnation", |world, id| {
+        replace_founder(world, id);
+        // The introduction of the leader comes before its answer.
+        world.cut_one_way(id, world.leader());
+    });
+}
+
+/// The member that lags accepts the snapshot, and the refusal of the leader comes 50 ms later.
+fn refuse_a_blank_snapshot_second(retire: fn(&mut World, u8)) {
+    let (mut world, [copied, keeper, behind], snapshot) = after_retiring(retire);
+    world.cuts.retain(|it| it.0 != copied && it.1 != copied);
+    world.cut(copied, [4]);
+    world.suspended = Some(keeper);
+    start(&mut world, (copied, 3), snapshot);
+    world.pass(50);
+    world.suspended = None;
+    world.pass(5_000);
+    assert!(world.has_lease_at(keeper, GROUP, 7));
+    assert!(!grants_again(&mut world, &[behind]), "two holders: {:#?}", world[copied].log);
+}
+
+#[test]
+fn a_blank_snapshot_of_a_removed_founder_heeds_a_refusal_after_an_acceptance() {
+    refuse_a_blank_snapshot_second(remove_founder);
+}
+
+#[test]
+fn a_blank_snapshot_of_a_replaced_founder_heeds_a_refusal_after_an_acceptance() {
+    refuse_a_blank_snapshot_second(replace_founder);
+}
+
+#[test]
+fn a_damaged_file_lets_no_refused_snapshot_in() {
+    use quorate_host::disk::Disk as _;
+    let (mut world, [copied, keeper, behind]) = after_refusing_a_blank_snapshot();
+    world.cut(keeper, [copied, behind]);
+    let computer = world.crash(copied);
+    let disk = computer.open(&raft_config(&file(copied, 3)).node.data).unwrap();
+    let (group, mut byte) = (disk.open("group").unwrap(), [0]);
+    disk.read_at(&group, 40, &mut byte).unwrap();
+    disk.write_at(&group, 40, &[byte[0] ^ 1]).unwrap();
+    disk.sync(&group).unwrap();
+    if let Ok(opened) = files::open((KIND, copied), Settings::default(), &computer, world.now()) {
+        world.add(copied, opened, computer);
+    }
+    world.pass(5_000);
+    assert!(!grants_again(&mut world, &[behind]), "lease 7 has two holders");
+}
+
+#[test]
+fn a_join_that_reaches_no_member_lets_no_refused_snapshot_found_a_group() {
+    let mut world = World::of(KIND, 1..=2, Elsewhere::Refuses);
+    let mut snapshots = Vec::from([1, 2].map(|id| world[id].computer.volume_snapshot()));
+    world.pass(6_000);
+    let keeper = world.leader();
+    let copied = 3 - keeper;
+    assert!(world.grants(keeper, 7, 1));
+    world.crash(copied);
+    world.start(KIND, copied, snapshots.remove(usize::from(copied - 1)));
+    world.pass(1_000);
+    assert!(world[copied].failure().contains("older data"));
+    world.cut(keeper, [copied, 3]);
+    let computer = world.crash(copied);
+    let ask = || {
+        let mut request =
+            joining(copied, &computer).request(&["leader".to_owned()], Duration::from_secs(5));
+        let Next::Ask { ask, .. } = request.next(Duration::ZERO) else { panic!("it asks nothing") };
+        format!("{ask:?}")
+    };
+    assert_eq!(ask(), ask(), "a repeated join names the same incarnation");
+    world.start(KIND, copied, computer);
+    world.start(KIND, 3, Computer::new(3));
+    world.pass(6_000);
+    let running = Vec::from_iter([copied, 3].into_iter().filter(|id| world[*id].stopped.is_none()));
+    assert!(!grants_again(&mut world, &running), "lease 7 has two holders");
+}

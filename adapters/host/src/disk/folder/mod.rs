@@ -263,13 +263,18 @@ impl<D: Disk> Folder<D> {
     /// # Errors
     /// As [`set_membership`](Folder::set_membership).
     pub fn raise_incarnation(&mut self, incarnation: u64) -> Result<(), Error> {
-        let own = self.content.incarnation;
-        if self.content.membership.is_some() || own > incarnation {
+        if self.content.membership.is_some() || self.content.incarnation > incarnation {
             return Ok(());
         }
+        self.begin_incarnation_after(incarnation)
+    }
+
+    /// Takes a later incarnation than this one, without a membership. One write does both, so a crash cannot separate them.
+    pub(crate) fn begin_incarnation_after(&mut self, former: u64) -> Result<(), Error> {
         // Up to about a second is added, so that two new incarnations rarely get the same number.
-        let incarnation = incarnation.saturating_add(1).saturating_add(own % (1 << 20));
-        self.rewrite(Content { incarnation, ..self.content })
+        let incarnation =
+            former.saturating_add(1).saturating_add(self.content.incarnation % (1 << 20));
+        self.rewrite(Content { incarnation, membership: None, ..self.content })
     }
 
     /// The former name of [`raise_incarnation`](Folder::raise_incarnation).

@@ -88,34 +88,29 @@ impl GroupRecord {
         }
         let (why, by) = (self.explain(by, refusal), by.map(Description::for_gate));
         let said = format!("node {} at {}: {why}", ends.to, ends.address);
-        if !self.gate.refused(&book.members, ends.to, by.as_ref(), refusal.for_gate()) {
-            if self.gate.objection().is_some() {
-                // A copy from before the first entry has forgotten promises too, and its next start may not reach this member.
-                match refusal {
-                    Refusal::Outdated => self.store_outdated(&said),
-                    Refusal::Hello(Welcome::Departed | Welcome::Outlived { .. }) => {
-                        self.store_outdated(&format!(
-                            "{said}; a founder needs an empty data folder after this"
-                        ));
-                    }
-                    _ => {}
-                }
+        let is_over = self.gate.refused(&book.members, ends.to, by.as_ref(), refusal.for_gate());
+        let objects = self.gate.objection().is_some();
+        if (is_over || objects) && self.gate.is_final(refusal.for_gate()) {
+            self.store_refusal(&said, *refusal == Refusal::Outdated);
+        }
+        if !is_over {
+            if objects {
                 self.objection.get_or_insert(said);
             }
             return Err(NoLink::Misfit(why));
         }
         Err(NoLink::Over(match refusal {
-            Refusal::Outdated => {
-                self.store_outdated(&said);
-                Gone::Outlived(self.gate.me.node.incarnation)
-            }
+            Refusal::Outdated => Gone::Outlived(self.gate.me.node.incarnation),
             Refusal::Hello(Welcome::Outlived { by }) => Gone::Outlived(*by),
             _ => Gone::Left,
         }))
     }
 
-    fn store_outdated(&mut self, said: &str) {
-        self.outdated = Some(format!("{said}; the node stops"));
+    /// Stores why the node ends, because its next start may not reach the member that has said so.
+    pub(super) fn store_refusal(&mut self, said: &str, is_outdated: bool) {
+        let advice =
+            if is_outdated { "" } else { "; to found a new group instead, empty the data folder" };
+        self.outdated = Some(format!("{said}{advice}; the node stops"));
         self.keep();
     }
 

@@ -67,7 +67,12 @@ impl GroupRecord {
         self.objection = Some(match self.gate.objection().filter(|_| self.objection.is_none()) {
             Some(Objection::KnownAs(known)) => {
                 let why = self.explain(None, &Refusal::Hello(Welcome::OtherLife { known }));
-                format!("node {node}: {why}")
+                let said = format!("node {node}: {why}");
+                // The answer of that member would be `Outlived`, and this node ends before it arrives.
+                if known > self.gate.me.node.incarnation {
+                    self.store_refusal(&said, false);
+                }
+                said
             }
             Some(Objection::Unnamed) => format!(
                 "node {node} counts this node among the founders of its group, but the configuration file of this node does not \
