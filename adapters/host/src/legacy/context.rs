@@ -5,7 +5,7 @@ use super::connections::ConnectionTable;
 use super::old_hello::OldHello;
 use crate::clock::{Clock, random};
 use crate::config::Config;
-use crate::disk::{RealDisk, origin};
+use crate::disk::{self, RealDisk, origin};
 use crate::group::raft::record::rivals::Rivals;
 use crate::group::raft::record::{Ends, GroupRecord, NoLink, Peer, Received};
 use crate::logging::{Line, tell};
@@ -141,12 +141,18 @@ impl ServerContext {
 
     /// The context of a node that has no connections yet, for a host that uses
     /// [`receive_first`](Self::receive_first), [`first_frame`](Self::first_frame) and
-    /// [`answered`](Self::answered). `replica` was just recovered.
+    /// [`answered`](Self::answered). `replica` was just recovered. If the file `group` in the data folder cannot be read, the node
+    /// stops in its first turn, because the file may hold a refusal.
     #[must_use]
     pub fn of_node<S: Service>(config: &Config, replica: &Replica<S>, book: Book) -> Self {
-        let host = Box::new(DataFolder(config.node.data.clone()));
+        let file = group_file::read_in(&config.node.data);
+        let failure = file.as_ref().err().map(|error| format!("{error}; the node stops"));
+        let host = Box::new(DataFolder { path: config.node.data.clone(), file });
         let rivals = Rivals::of(config, replica, &book);
         let context = Self::of_node_in(host, [random(), random()], config, replica, book);
+        if let Some(why) = failure {
+            context.book.record().stop(why);
+        }
         context.book.record().look_for(rivals);
         if origin::is_copy(&config.node.data) {
             let mut record = context.book.record();
@@ -315,15 +321,21 @@ pub trait Surroundings: Debug + Send {
 
 /// The surroundings of a node that is a process: a file in its data folder, and standard error.
 #[derive(Debug)]
-pub(crate) struct DataFolder(pub(crate) PathBuf);
+struct DataFolder {
+    path: PathBuf,
+    /// The content at the start. A file that could not be read is never replaced.
+    file: Result<Option<Vec<u8>>, disk::Error>,
+}
 
 impl Surroundings for DataFolder {
     fn read(&self) -> Option<Vec<u8>> {
-        group_file::read_in(&self.0)
+        self.file.as_ref().ok()?.clone()
     }
 
     fn write(&self, bytes: &[u8]) {
-        RealDisk::open(&self.0).iter().for_each(|disk| drop(group_file::write(disk, bytes)));
+        if self.file.is_ok() {
+            RealDisk::open(&self.path).iter().for_each(|disk| drop(group_file::write(disk, bytes)));
+        }
     }
 
     fn log(&self, line: &str) {

@@ -63,12 +63,12 @@ pub(crate) fn begin(
 
 /// The identity of the group in the file of a data folder, if the node has learned it.
 pub(crate) fn identity_in(data: &Path) -> Option<u64> {
-    read_in(data).and_then(decode)?.identity
+    kept_in(data)?.identity
 }
 
 /// Whether the file of a data folder says that its node must not start again.
 pub(crate) fn is_outdated(data: &Path) -> bool {
-    read_in(data).and_then(decode).is_some_and(|it| it.outdated.is_some())
+    kept_in(data).is_some_and(|it| it.outdated.is_some())
 }
 
 /// The same for an open folder.
@@ -84,7 +84,7 @@ pub(crate) fn clear_refusal(disk: &impl Disk) -> Result<(), disk::Error> {
 
 /// The identity in that file, if this node is the only founder of the group and has met no other member.
 pub(crate) fn identity_if_alone(data: &Path, me: NodeId) -> Option<u64> {
-    let kept = read_in(data).and_then(decode)?;
+    let kept = kept_in(data)?;
     let is_alone = kept.peers.keys().all(|it| *it == me)
         && crate::wire::state_limits::nodes(&kept.founders).eq([me]);
     kept.identity.filter(|_| is_alone)
@@ -102,8 +102,23 @@ pub(crate) fn decode(bytes: Vec<u8>) -> Option<Kept> {
 
 /// The content of the file, if there is one. A node does not start after an error, because the file may hold a refusal.
 pub(crate) fn read(disk: &impl Disk) -> Result<Option<Vec<u8>>, disk::Error> {
+    checked(read_if_present(disk, FILE, LONGEST)?)
+}
+
+/// The same without opening the folder.
+pub(crate) fn read_in(data: &Path) -> Result<Option<Vec<u8>>, disk::Error> {
+    use io::ErrorKind::{NotADirectory, NotFound};
+    let path = data.join(FILE);
+    match repeat(|| std::fs::read(&path)) {
+        Ok(bytes) => checked(Some(bytes)),
+        Err(error) if matches!(error.kind(), NotFound | NotADirectory) => Ok(None),
+        Err(error) => Err(disk::Error::new("read", path.display().to_string(), error)),
+    }
+}
+
+fn checked(bytes: Option<Vec<u8>>) -> Result<Option<Vec<u8>>, disk::Error> {
     // An earlier release wrote the file without fsync, so a loss of power could leave it empty or full of zeros.
-    let bytes = read_if_present(disk, FILE, LONGEST)?.filter(|it| it.iter().any(|byte| *byte != 0));
+    let bytes = bytes.filter(|it| it.iter().any(|byte| *byte != 0));
     if bytes.as_deref().is_some_and(|it| sealed::decode::<Kept>(it).is_none()) {
         return Err(disk::Error::new(
             "read",
@@ -114,9 +129,9 @@ pub(crate) fn read(disk: &impl Disk) -> Result<Option<Vec<u8>>, disk::Error> {
     Ok(bytes)
 }
 
-/// The content, without opening the folder, if it can be read. It may hold a refusal, so this tries again if too many files are open.
-pub(crate) fn read_in(data: &Path) -> Option<Vec<u8>> {
-    repeat(|| std::fs::read(data.join(FILE))).ok()
+/// What the file of a data folder holds, if it can be read.
+fn kept_in(data: &Path) -> Option<Kept> {
+    decode(read_in(data).ok()??)
 }
 
 /// Replaces the content durably, so that a loss of power takes neither the identity nor a refusal. If that fails, the former content

@@ -81,6 +81,29 @@ fn a_first_leader_sends_no_entry_on_a_link_that_has_the_proposed_identity() {
     assert!(!appends.is_empty() && !appends.contains(&proposed), "{appends:?}");
 }
 
+#[test]
+fn a_node_stops_and_keeps_the_file_of_its_group_if_that_fails_after_the_store_is_open() {
+    for is_damaged in [true, false] {
+        let folder = tempfile::tempdir().unwrap();
+        let config = Config::parse("test", CONFIG, folder.path()).unwrap();
+        let (replica, store) = store::open(&config, crate::service::lease::table(), at(1)).unwrap();
+        let (book, file) = (store.book().clone(), config.node.data.join("group"));
+        if is_damaged {
+            std::fs::write(&file, "damaged").unwrap();
+        } else {
+            std::os::unix::fs::symlink(&file, &file).unwrap();
+        }
+        let before = std::fs::read(&file).ok();
+        let house = ServerContext::of_node(&config, &replica, book.clone());
+        let wires = Wires { tasks: Box::new(|_| true), link: Box::new(|_| None), house };
+        let mut work = Work::new(Driver::new(&config, replica, book), wires);
+        let why = work.turn(at(1), std::iter::empty()).unwrap_err().to_string();
+        assert!(why.contains("read") && why.contains("group"), "{why}");
+        drop(work);
+        assert_eq!(std::fs::read(&file).ok(), before);
+    }
+}
+
 fn at(millis: u64) -> Now {
     let micros = millis * 1_000;
     Now::both(Instant::from_micros(micros), Wall::from_micros(1_000_000 + micros))

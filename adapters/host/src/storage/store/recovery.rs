@@ -111,7 +111,7 @@ fn disks_at<P: Platform>(
     let (data, identity) =
         (&config.node.data, Identity { group: config.group.id, node: config.node.id });
     let mut folder = platform.data_folder(data, identity).map_err(OpenError::Folder)?;
-    // `Context::of_node` reads this file later, and cannot report a failure.
+    // `Context::of_node` reads this file later, and returns no error.
     group_file::read(folder.root()).map_err(|error| OpenError::Folder(error.into()))?;
     membership_of(config, &mut folder, seat)?;
     if let Some(limits) = limits {

@@ -145,6 +145,11 @@ impl GroupRecord {
         self.is_closed = true;
     }
 
+    /// Makes a node that has not yet taken a turn stop in its first one.
+    pub(crate) fn stop(&mut self, why: String) {
+        self.outdated = Some(why);
+    }
+
     fn keep(&mut self) {
         self.decide(Gate::keep);
     }
