@@ -393,18 +393,24 @@ fn a_replacement_of_a_lower_incarnation_lets_no_refused_snapshot_in() {
     assert!(!grants_again(&mut world, &[behind]), "lease 7 has two holders");
 }
 
-#[test]
-fn a_blank_snapshot_that_is_refused_late_ends() {
+/// Two of three founders have granted lease 7. Returns the follower, the leader, and a blank snapshot of the follower.
+fn after_a_grant_by_two_founders() -> (World, [u8; 2], Computer) {
     let mut world = World::of(KIND, 1..=2, Elsewhere::Refuses);
     let mut snapshots = Vec::from([1, 2].map(|id| world[id].computer.volume_snapshot()));
     world.pass(6_000);
     let keeper = world.leader();
     let copied = 3 - keeper;
     assert!(world.grants(keeper, 7, 1));
+    (world, [copied, keeper], snapshots.remove(usize::from(copied - 1)))
+}
+
+#[test]
+fn a_blank_snapshot_that_is_refused_late_ends() {
+    let (mut world, [copied, keeper], blank) = after_a_grant_by_two_founders();
     world.pass(2_000);
     world.crash(copied);
     world.cut(keeper, [copied, 3]);
-    world.start(KIND, copied, snapshots.remove(usize::from(copied - 1)));
+    world.start(KIND, copied, blank);
     // The snapshot stops asking after 3 s. The third founder still asks then, so there is no election.
     world.pass(2_500);
     world.start(KIND, 3, Computer::new(3));
@@ -541,14 +547,9 @@ fn a_damaged_file_lets_no_refused_snapshot_in() {
 
 #[test]
 fn a_join_that_reaches_no_member_lets_no_refused_snapshot_found_a_group() {
-    let mut world = World::of(KIND, 1..=2, Elsewhere::Refuses);
-    let mut snapshots = Vec::from([1, 2].map(|id| world[id].computer.volume_snapshot()));
-    world.pass(6_000);
-    let keeper = world.leader();
-    let copied = 3 - keeper;
-    assert!(world.grants(keeper, 7, 1));
+    let (mut world, [copied, keeper], blank) = after_a_grant_by_two_founders();
     world.crash(copied);
-    world.start(KIND, copied, snapshots.remove(usize::from(copied - 1)));
+    world.start(KIND, copied, blank);
     world.pass(1_000);
     assert!(world[copied].failure().contains("older data"));
     world.cut(keeper, [copied, 3]);
