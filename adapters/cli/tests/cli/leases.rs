@@ -7,9 +7,9 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::process::Stdio;
 use std::sync::mpsc::channel;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Once, OnceLock};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 fn object(ran: Ran) -> Value {
     let line = ran.done();
@@ -124,12 +124,13 @@ fn a_leader_hands_leadership_over_at_sigterm(runtime: &'static str) {
     assert!(group.ask("lease list").done().contains("1 lease"));
 }
 
-/// The address of a relay to a node. It holds back all answers for `delay` once `hold_from` is true of the bytes of a request.
-fn late_relay(node: String, hold_from: fn(&str) -> bool, delay: Duration) -> String {
+/// The address of a relay to a node. Once `hold_from` is true of the bytes of a request, the next answer calls `wait` with the
+/// address of the node. No answer passes until that returns.
+fn late_relay(node: String, hold_from: fn(&str) -> bool, wait: fn(&str)) -> String {
     type See = Box<dyn Fn(&[u8]) + Send>;
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    let until = Arc::new(OnceLock::new());
+    let (seen, waited) = (Arc::new(OnceLock::new()), Arc::new(Once::new()));
     let pass = |mut from: TcpStream, mut to: TcpStream, see: See| {
         thread::spawn(move || -> io::Result<()> {
             let mut bytes = [0; 4_096];
@@ -142,15 +143,18 @@ fn late_relay(node: String, hold_from: fn(&str) -> bool, delay: Duration) -> Str
     };
     thread::spawn(move || {
         for client in listener.incoming().flatten() {
+            let (direct, waited) = (node.clone(), Arc::clone(&waited));
             let Ok(node) = TcpStream::connect(&node) else { return };
-            let (set, get) = (Arc::clone(&until), Arc::clone(&until));
+            let (set, get) = (Arc::clone(&seen), Arc::clone(&seen));
             let request = move |bytes: &[u8]| {
                 if hold_from(&String::from_utf8_lossy(bytes)) {
-                    set.get_or_init(|| Instant::now() + delay);
+                    set.get_or_init(|| ());
                 }
             };
             let answer = move |_: &[u8]| {
-                thread::sleep(get.get().map_or(Duration::ZERO, |it| *it - Instant::now()));
+                if get.get().is_some() {
+                    waited.call_once(|| wait(&direct));
+                }
             };
             pass(client.try_clone().unwrap(), node.try_clone().unwrap(), Box::new(request));
             pass(node, client, Box::new(answer));
@@ -162,7 +166,13 @@ fn late_relay(node: String, hold_from: fn(&str) -> bool, delay: Duration) -> Str
 #[test]
 fn a_lease_that_has_run_out_on_its_way_is_no_success() {
     let group = Group::start(1, "std");
-    let late = || late_relay(group.address(1), |it| it.contains("door"), Duration::from_secs(3));
+    // A slow node begins the lease late, so no fixed delay is sure to outlast it.
+    let until_free = |node: &str| {
+        thread::sleep(Duration::from_secs(3));
+        let is_free = || quorate(&format!("lease get door --nodes {node}")).code == Some(1);
+        await_some("the end of the lease", || is_free().then_some(()));
+    };
+    let late = || late_relay(group.address(1), |it| it.contains("door"), until_free);
     let acquire = "lease acquire door --holder ann --for 2s --timeout 40s --nodes";
     assert!(quorate(&format!("{acquire} {}", late())).failed(1).contains("too late"));
     let token =
@@ -174,7 +184,8 @@ fn a_lease_that_has_run_out_on_its_way_is_no_success() {
 #[test]
 fn a_client_that_waits_learns_of_a_grant_whose_answer_is_later_than_the_timeout() {
     let group = Group::start(1, "std");
-    let late = late_relay(group.address(1), |it| it.contains("annabel"), Duration::from_secs(3));
+    let wait = |_: &str| thread::sleep(Duration::from_secs(3));
+    let late = late_relay(group.address(1), |it| it.contains("annabel"), wait);
     let acquire = "lease acquire db --holder annabel --for 1h --timeout 1s --wait 50s --nodes";
     let ran = quorate(&format!("{acquire} {late}"));
     assert!(ran.out.starts_with("db is held by annabel"), "{ran:?}");
