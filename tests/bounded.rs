@@ -227,7 +227,7 @@ fn inline_only_does_not_compile_with_alloc() {
     let is_refused = |features: &[&str]| {
         // This stops after macros are expanded.
         let output = std::process::Command::new("rustc")
-            .args(["src/lib.rs", "--edition=2024", "--crate-type=lib", "--emit=dep-info=-"])
+            .args(["../src/lib.rs", "--edition=2024", "--crate-type=lib", "--emit=dep-info=-"])
             .args(features.iter().map(|it| format!("--cfg=feature={it:?}")))
             .output();
         String::from_utf8_lossy(&output.unwrap().stderr).contains("`inline-only` and `alloc`")

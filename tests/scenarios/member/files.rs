@@ -100,7 +100,7 @@ fn a_member_is_plain_data() {
 
 /// `format-1` has files with an image, a snapshot and later records. Never write them anew.
 fn open_format_1<M: ShopMode>(name: &str, founders: usize, figures: [u64; 3]) {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scenarios/member/format-1");
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/member/format-1");
     let group = &mut founded::<M>(founders as u64, 1);
     group.flights.clear();
     for at in 0..founders {
