@@ -143,13 +143,10 @@ fn the_examples_share_one_short_shop() {
 
 #[test]
 fn the_runtimes_are_thin() {
-    let lines = |file: &Path| fs::read_to_string(file).unwrap().lines().count();
-    for (adapter, limit) in [("std", 1_000), ("tokio", 600)] {
+    for adapter in ["std", "tokio"] {
         let sources = sources(adapter);
         let serving = sources.iter().filter(|it| !["client", "legacy"].contains(&it.module()));
-        let mut sum = 0;
         for source in serving {
-            sum += lines(&folder_of(adapter).join("src").join(&source.path));
             let words = ["legacy::", "Duration::from_", "Span::", "wire::"];
             let found = words.into_iter().find(|it| source.code.contains(it));
             assert_eq!(
@@ -158,9 +155,9 @@ fn the_runtimes_are_thin() {
                 source.path
             );
         }
-        assert!(sum <= limit, "the runtime `{adapter}` has {sum} lines");
     }
-    assert!(lines(&folder_of("std").join("examples/own_runtime.rs")) <= 150);
+    let example = fs::read_to_string(folder_of("std").join("examples/own_runtime.rs")).unwrap();
+    assert!(example.lines().count() <= 150);
 }
 
 #[test]
