@@ -4,8 +4,5 @@
 
 #[path = "../../adapters/host/tests/server/any_input.rs"]
 mod any_input;
-#[allow(dead_code, reason = "the tests use all of it")]
-#[path = "../../adapters/host/tests/server/harness/mod.rs"]
-mod harness;
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| any_input::run(bytes));

@@ -2,25 +2,29 @@
 //!
 //! The server must not panic or spin, must close every connection whose peer has gone, and must stop and free its folder when asked.
 
-use crate::harness::peers::{self, introduction, keys_of, open_and_acquire, scope, signed_request};
-use crate::harness::{Computer, Elsewhere, End, GROUP, Of, World};
 use quorate::id::{GroupId, Slot};
 use quorate_host::group::cluster::wire::NODES;
 use quorate_host::server::Input;
 use quorate_host::signing;
 use quorate_host::wire::diagnostics::request_under;
-use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::frame::{self, Kind as Frame};
 use quorate_host::wire::protocol::Hello;
+use quorate_kit::Kind;
+use quorate_kit::Kind::{Cluster, Council, Hybrid, Raft};
+use quorate_kit::simulated::peers::{
+    introduction, keys_of, open_and_acquire, scope, signed_request,
+};
+use quorate_kit::simulated::{Computer, Elsewhere, End, GROUP, World, peers};
 
 /// The most connections that the driver keeps.
 const PEERS: usize = 12;
 
 struct Driver<'a> {
     bytes: std::slice::Iter<'a, u8>,
-    kind: Of,
+    kind: Kind,
     world: World,
     /// Each with the kind and the group of the frames that the node expects there.
-    peers: Vec<(End, Kind, GroupId)>,
+    peers: Vec<(End, Frame, GroupId)>,
     /// A frame that the node has sent to a member. With a few bytes changed, it is nearly a valid message.
     overheard: Vec<u8>,
 }
@@ -28,22 +32,22 @@ struct Driver<'a> {
 /// Runs node 1 of a group. The first byte says of which kind, whether the others run, and whether it may open few files.
 pub(crate) fn run(bytes: &[u8]) {
     let Some((first, bytes)) = bytes.split_first() else { return };
-    let kind = [Of::Raft(3), Of::Cluster(3), Of::Council, Of::Hybrid][usize::from(first % 4)];
+    let kind = [Raft, Cluster, Council, Hybrid][usize::from(first % 4)];
     // The driver plays node 2.
     let ids: &[u8] = match (first / 4 % 2, kind) {
         (0, _) => &[1],
-        (_, Of::Raft(_) | Of::Cluster(_)) => &[1, 2, 3],
+        (_, Raft | Cluster) => &[1, 2, 3],
         _ => &[1, 2, 3, 4],
     };
-    let mut world = World::new(Elsewhere::Answers);
+    let mut world = World::of(kind, [], Elsewhere::Answers);
     for id in ids {
         let computer = Computer::new(*id);
         computer.state().connections = if first / 8 % 2 == 0 { 1_000 } else { 32 };
-        world.start(kind, *id, computer);
+        world.start_on(*id, computer);
     }
     if ids.len() > 1 {
         world.pass(1_000);
-        world.crash(2);
+        world.kill(2);
     }
     let mut it =
         Driver { bytes: bytes.iter(), kind, world, peers: Vec::new(), overheard: Vec::new() };
@@ -53,7 +57,7 @@ pub(crate) fn run(bytes: &[u8]) {
             it.world.settle();
         }
     }
-    ids.iter().filter(|id| **id > 2).for_each(|id| drop(it.world.crash(*id)));
+    ids.iter().filter(|id| **id > 2).for_each(|id| drop(it.world.kill(*id)));
     finish(it);
 }
 
@@ -122,7 +126,7 @@ impl Driver<'_> {
         }
     }
 
-    fn keep(&mut self, end: End, kind: Kind, group: GroupId) {
+    fn keep(&mut self, end: End, kind: Frame, group: GroupId) {
         self.peers.retain(|it| !it.0.is_closed());
         self.peers.truncate(PEERS - 1);
         self.peers.insert(0, (end, kind, group));
@@ -130,23 +134,25 @@ impl Driver<'_> {
 
     /// Connects as a stranger, a client or a member.
     fn connect(&mut self, who: u8) {
-        let is_signed = self.kind == Of::Council || self.kind == Of::Hybrid && who % 8 != 1;
-        let port = if is_signed && self.kind == Of::Hybrid { 7_101 } else { 7_001 };
+        let is_signed = self.kind == Council || self.kind == Hybrid && who % 8 != 1;
+        let port = if is_signed && self.kind == Hybrid { 7_101 } else { 7_001 };
         let Some(end) = self.world.try_connect(port) else { return };
-        let kind = [Kind::Hello, Kind::Request, Kind::Member, Kind::Member][usize::from(who % 4)];
-        let is_node = matches!(self.kind, Of::Cluster(_)) && kind != Kind::Request;
+        let kind =
+            [Frame::Hello, Frame::Request, Frame::Member, Frame::Member][usize::from(who % 4)];
+        let is_node = self.kind == Cluster && kind != Frame::Request;
         match kind {
-            Kind::Hello => {}
+            Frame::Hello => {}
             _ if is_signed => {
                 self.world.settle();
-                let who = if kind == Kind::Member { peers::member(1) } else { peers::client(11) };
-                let nonce = end.frame().map(|it| frame::value_of(&it, Kind::Hello, GROUP).unwrap());
+                let who = if kind == Frame::Member { peers::member(1) } else { peers::client(11) };
+                let nonce =
+                    end.frame().map(|it| frame::value_of(&it, Frame::Hello, GROUP).unwrap());
                 let sign = |it| {
                     signing::Hello::sign(&keys_of(who), scope(self.kind), who, Slot::new(0), it)
                 };
-                nonce.into_iter().for_each(|it| end.send(Kind::Hello, GROUP, &sign(it)));
+                nonce.into_iter().for_each(|it| end.send(Frame::Hello, GROUP, &sign(it)));
             }
-            Kind::Request => end.send(Kind::Hello, GROUP, &Hello::Client),
+            Frame::Request => end.send(Frame::Hello, GROUP, &Hello::Client),
             _ => end.put(&introduction(self.kind, 2, 1)),
         }
         self.keep(end, kind, if is_node { NODES } else { GROUP });
@@ -155,34 +161,30 @@ impl Driver<'_> {
     /// Takes a connection that a node has opened. A council gets a nonce, and then sends its packets.
     fn answer(&mut self, how: u8) {
         let Some((_, end)) = self.world.dialed.pop() else { return };
-        if how.is_multiple_of(2) && matches!(self.kind, Of::Council | Of::Hybrid) {
-            end.send(Kind::Hello, GROUP, &7_u64);
+        if how.is_multiple_of(2) && self.kind.signs() {
+            end.send(Frame::Hello, GROUP, &7_u64);
         }
-        self.keep(
-            end,
-            Kind::Hello,
-            if matches!(self.kind, Of::Cluster(_)) { NODES } else { GROUP },
-        );
+        self.keep(end, Frame::Hello, if self.kind == Cluster { NODES } else { GROUP });
     }
 
     fn send(&mut self, place: usize) {
         let frames = self.peers.iter().flat_map(|it| std::iter::from_fn(|| it.0.frame()));
-        if let Some(frame) = frames.filter(|it| it[5] == Kind::Member as u8).last() {
+        if let Some(frame) = frames.filter(|it| it[5] == Frame::Member as u8).last() {
             self.overheard = frame;
         }
         let (how, some, (_, kind, group)) = (self.byte(), self.some(), &self.peers[place]);
         let (kind, group, number) = (*kind, *group, u64::from(how / 8));
-        let is_signed = matches!(self.kind, Of::Council | Of::Hybrid);
+        let is_signed = self.kind.signs();
         let bytes = match (how % 8, kind) {
             (0, _) if how < 64 => some,
-            (1, Kind::Request) => {
+            (1, Frame::Request) => {
                 request_under(u64::MAX - number - 1_000 * (number % 3), GROUP).unwrap()
             }
-            (2..=4, Kind::Request) if is_signed => signed_request(self.kind, 11, number, &some),
-            (2..=4, Kind::Request) => open_and_acquire(number).concat(),
-            (5..=6, Kind::Request) => changed(&open_and_acquire(number)[1], &some),
-            (1..=4, Kind::Hello) if !is_signed => changed(&introduction(self.kind, 2, 1), &some),
-            (1..=5, Kind::Member) if !self.overheard.is_empty() => changed(&self.overheard, &some),
+            (2..=4, Frame::Request) if is_signed => signed_request(self.kind, 11, number, &some),
+            (2..=4, Frame::Request) => open_and_acquire(number).concat(),
+            (5..=6, Frame::Request) => changed(&open_and_acquire(number)[1], &some),
+            (1..=4, Frame::Hello) if !is_signed => changed(&introduction(self.kind, 2, 1), &some),
+            (1..=5, Frame::Member) if !self.overheard.is_empty() => changed(&self.overheard, &some),
             _ => framed(kind, group, &some),
         };
         self.peers[place].0.put(&bytes);
@@ -190,7 +192,7 @@ impl Driver<'_> {
 }
 
 /// A frame with this body and a right checksum.
-fn framed(kind: Kind, group: GroupId, body: &[u8]) -> Vec<u8> {
+fn framed(kind: Frame, group: GroupId, body: &[u8]) -> Vec<u8> {
     let mut frame = frame::encode(kind, group, &()).unwrap();
     frame.truncate(frame::HEAD);
     frame[..4].copy_from_slice(&(body.len() as u32).to_le_bytes());

@@ -1,15 +1,15 @@
 //! Wall clocks that are set while all nodes are down, or while they start.
 
-use crate::harness::peers::{acquire, open_and};
-use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
 use quorate::lease::custody;
 use quorate::time::Wall;
+use quorate_kit::Kind;
+use quorate_kit::Kind::{Cluster, Hybrid, Raft};
+use quorate_kit::simulated::peers::{acquire, open_and};
+use quorate_kit::simulated::{Computer, GROUP, World};
 
 /// Twice the duration of a lease, in milliseconds.
 pub(crate) const TWO_HOURS: u64 = 7_200_000;
 const MINUTE: u64 = 60_000;
-const RAFT: Of = Of::Raft(3);
-const CLUSTER: Of = Of::Cluster(3);
 
 /// The same computer, which has booted at this millisecond of the world.
 pub(crate) fn booted(world: &World, at: u64, computer: Computer) -> Computer {
@@ -19,50 +19,45 @@ pub(crate) fn booted(world: &World, at: u64, computer: Computer) -> Computer {
 }
 
 pub(crate) fn crash_all(world: &mut World) -> Vec<Computer> {
-    world.live().into_iter().map(|id| world.crash(id)).collect()
+    world.live().into_iter().map(|id| world.kill(id)).collect()
 }
 
-fn start_all(world: &mut World, kind: Of, booted_at: u64, computers: &[Computer]) {
+pub(crate) fn start_all(world: &mut World, booted_at: u64, computers: &[Computer]) {
     for (id, computer) in (1..).zip(computers) {
-        world.start(kind, id, booted(world, booted_at, computer.clone()));
+        world.start_on(id, booted(world, booted_at, computer.clone()));
     }
 }
 
 /// A group that has granted the lease 7 for an hour. Its clocks can be set back by a minute.
-fn with_lease(kind: Of) -> World {
-    let mut world = World::new(Elsewhere::Refuses);
+fn with_lease(kind: Kind) -> World {
+    let mut world = World::new(kind);
     world.set_forward = MINUTE;
-    let count = if kind == Of::Hybrid { 4 } else { 3 };
-    start_all(&mut world, kind, 0, &Vec::from_iter((1..=count).map(Computer::new)));
+    let count = world.plan.founders;
+    start_all(&mut world, 0, &Vec::from_iter((1..=count).map(Computer::new)));
     world.pass(3_000);
-    if kind == CLUSTER {
+    if kind == Cluster {
         world.create(1, 1);
     }
-    if kind == Of::Hybrid {
-        let client = world.client(7_000 + u16::from(world.leader()));
+    if kind == Hybrid {
+        let client = world.client(world.leader());
         client.put(&open_and(GROUP, 7, custody::Command::Lease(acquire(7))).concat());
         world.pass(100);
     } else {
         world.acquire_in(1, 7).unwrap();
     }
-    assert!(is_held(&mut world, kind));
+    assert!(is_held(&mut world));
     world
 }
 
-fn is_held(world: &mut World, kind: Of) -> bool {
+fn is_held(world: &mut World) -> bool {
     world.pass(5_000);
-    if kind != CLUSTER {
-        return world.has_lease(GROUP, 7);
-    }
-    let leads = |id: &u8| world[*id].server.raft_in(GROUP).unwrap().leads();
-    let leader = (1..=3).find(leads).expect("the group has a leader");
-    world.has_lease_at(leader, GROUP, 7)
+    world.has_lease_at(world.leader_in(GROUP).expect("the group has a leader"), GROUP, 7)
 }
 
 #[test]
 fn an_outage_counts_unless_the_nodes_have_rebooted_and_a_step_never_does() {
-    for kind in [RAFT, CLUSTER, Of::Hybrid] {
-        let is_raft = kind != Of::Hybrid;
+    for kind in [Raft, Cluster, Hybrid] {
+        let is_raft = kind != Hybrid;
         for (outage, step, reboots, lasts) in [
             (TWO_HOURS, 0, false, false),
             (0, TWO_HOURS, false, true),
@@ -76,26 +71,26 @@ fn an_outage_counts_unless_the_nodes_have_rebooted_and_a_step_never_does() {
             world.set_forward += step;
             let booted_at = if reboots { world.millis() } else { 0 };
             // The first run ends before an election.
-            start_all(&mut world, kind, booted_at, &computers);
+            start_all(&mut world, booted_at, &computers);
             world.settle();
             crash_all(&mut world);
-            start_all(&mut world, kind, booted_at, &computers);
-            assert_eq!(is_held(&mut world, kind), lasts, "{kind:?} {outage} {step} {reboots}");
+            start_all(&mut world, booted_at, &computers);
+            assert_eq!(is_held(&mut world), lasts, "{kind:?} {outage} {step} {reboots}");
         }
     }
 }
 
 /// The kinds of node that lose their lease if the clocks are set when they have restarted and done this.
-fn losers_of_a_step_after(run: fn(&mut World)) -> Vec<Of> {
-    let loses = |kind: &Of| {
+fn losers_of_a_step_after(run: fn(&mut World)) -> Vec<Kind> {
+    let loses = |kind: &Kind| {
         let mut world = with_lease(*kind);
         let computers = crash_all(&mut world);
-        start_all(&mut world, *kind, 0, &computers);
+        start_all(&mut world, 0, &computers);
         run(&mut world);
         world.set_forward += TWO_HOURS;
-        !is_held(&mut world, *kind)
+        !is_held(&mut world)
     };
-    [RAFT, CLUSTER, Of::Hybrid].into_iter().filter(loses).collect()
+    [Raft, Cluster, Hybrid].into_iter().filter(loses).collect()
 }
 
 #[test]
@@ -110,51 +105,51 @@ fn a_step_before_the_first_election_ends_no_lease() {
 
 #[test]
 fn a_step_back_before_an_outage_does_not_hide_a_step_forward_in_it() {
-    for kind in [RAFT, CLUSTER, Of::Hybrid] {
+    for kind in [Raft, Cluster, Hybrid] {
         let mut world = with_lease(kind);
         world.set_forward -= MINUTE;
         world.pass(1_000);
         let computers = crash_all(&mut world);
         world.set_forward += TWO_HOURS;
-        start_all(&mut world, kind, 0, &computers);
-        assert!(is_held(&mut world, kind), "{kind:?}");
+        start_all(&mut world, 0, &computers);
+        assert!(is_held(&mut world), "{kind:?}");
     }
 }
 
 #[test]
 fn hybrid_nodes_remember_a_step_whichever_write_of_their_next_start_fails() {
     for file in ["/clock", "/held-back/"] {
-        let mut world = with_lease(Of::Hybrid);
+        let mut world = with_lease(Hybrid);
         let computers = crash_all(&mut world);
         world.set_forward += TWO_HOURS;
-        start_all(&mut world, Of::Hybrid, 0, &computers);
+        start_all(&mut world, 0, &computers);
         computers.iter().for_each(|it| it.state().fails = Some(file));
         world.settle();
-        (1..=4).for_each(|id| world.crash(id).state().fails = None);
-        start_all(&mut world, Of::Hybrid, 0, &computers);
-        assert!(is_held(&mut world, Of::Hybrid), "{file}");
+        (1..=4).for_each(|id| world.kill(id).state().fails = None);
+        start_all(&mut world, 0, &computers);
+        assert!(is_held(&mut world), "{file}");
     }
 }
 
 #[test]
 fn a_hybrid_member_whose_clock_was_set_right_while_it_was_down_counts_for_the_quorum() {
-    let mut world = with_lease(Of::Hybrid);
+    let mut world = with_lease(Hybrid);
     // Only the clock of node 1 goes back.
     world.set_forward -= 5_000;
     (2..=4).for_each(|id| world[id].clock_ahead = 5_000);
     world.pass(1_000);
-    let computer = world.crash(1);
+    let computer = world.kill(1);
     world.pass(6_000);
     world.set_forward += 5_000;
     (2..=4).for_each(|id| world[id].clock_ahead = 0);
-    start_all(&mut world, Of::Hybrid, 0, &[computer]);
+    start_all(&mut world, 0, &[computer]);
     world.pass(3_000);
-    world.crash(4);
+    world.kill(4);
     world.pass(15_000);
-    let client = world.client(7_000 + u16::from(world.leader()));
+    let client = world.client(world.leader());
     client.put(&open_and(GROUP, 8, custody::Command::Lease(acquire(8))).concat());
     world.pass(15_000);
-    let client = world.client(7_000 + u16::from(world.leader()));
+    let client = world.client(world.leader());
     client.put(&open_and(GROUP, 9, custody::Command::Lease(acquire(9))).concat());
     world.pass(100);
     assert!(world.has_lease(GROUP, 9) && world.has_lease(GROUP, 7));
@@ -162,21 +157,21 @@ fn a_hybrid_member_whose_clock_was_set_right_while_it_was_down_counts_for_the_qu
 
 #[test]
 fn a_rebooted_node_that_leads_at_once_lets_a_lease_last_what_it_had_left() {
-    let mut world = with_lease(RAFT);
+    let mut world = with_lease(Raft);
     let leader = world.leader();
     // The node that reboots wins the election, because it has the longest log and the others are separated.
     let others = [leader % 3 + 1, (leader + 1) % 3 + 1];
     world.cut(leader, others);
     assert!(!world.grants(leader, 8, 8));
-    let computer = world.crash(leader);
+    let computer = world.kill(leader);
     world.cuts.clear();
     world.cut(others[0], [others[1]]);
     world.jump(50 * MINUTE);
-    world.start(RAFT, leader, booted(&world, world.millis(), computer));
-    assert!(is_held(&mut world, RAFT));
+    world.start_on(leader, booted(&world, world.millis(), computer));
+    assert!(is_held(&mut world));
     assert_eq!(world.leader(), leader);
     world.jump(55 * MINUTE);
-    assert!(is_held(&mut world, RAFT));
+    assert!(is_held(&mut world));
     world.jump(6 * MINUTE);
-    assert!(!is_held(&mut world, RAFT));
+    assert!(!is_held(&mut world));
 }

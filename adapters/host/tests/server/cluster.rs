@@ -1,7 +1,5 @@
 //! Nodes with many groups: a meeting is durable before the first message.
 
-use crate::harness::peers::{introduction, status};
-use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
 use quorate::id::{NodeId, Slot};
 use quorate_host::group::cluster::directory::DIRECTORY;
 use quorate_host::group::cluster::known::{Answer, Hello, Refusal};
@@ -9,18 +7,22 @@ use quorate_host::group::cluster::wire::{Item, NODES};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::introduction::FirstFrame;
 use quorate_host::wire::protocol::{self, Reply, ReplyBody, Welcome};
+use quorate_kit::Kind::{Cluster, Raft};
+use quorate_kit::Plan;
+use quorate_kit::simulated::peers::{introduction, status};
+use quorate_kit::simulated::{Computer, Elsewhere, GROUP, World, programs};
 
-const KIND: Of = Of::Cluster(2);
+const PLAN: Plan = Cluster.founders(2);
 
 fn alone(elsewhere: Elsewhere) -> World {
-    let mut world = World::of(KIND, [1], elsewhere);
+    let mut world = World::of(PLAN, [1], elsewhere);
     world.settle();
     world
 }
 
 /// What node 2 says to node 1.
 fn hello() -> Hello {
-    frame::value_of(&introduction(KIND, 2, 1), Kind::Hello, NODES).unwrap()
+    frame::value_of(&introduction(PLAN, 2, 1), Kind::Hello, NODES).unwrap()
 }
 
 fn encoded(hello: &Hello) -> Vec<u8> {
@@ -38,8 +40,7 @@ fn a_node_is_accepted_only_when_the_meeting_is_durable_also_on_its_second_connec
     world.settle();
     assert!(matches!(second.take(Kind::Hello, NODES), Answer::Accepted(_)));
 
-    let computer = world.crash(1);
-    world.start(KIND, 1, computer);
+    world.restart(1);
     let mut other = hello();
     other.life.incarnation = quorate::id::Incarnation::new(7);
     let end = world.say(7_001, &encoded(&other));
@@ -92,7 +93,7 @@ fn a_node_that_waits_for_the_others_says_so_once_and_sends_clients_away() {
         world.pass(pause);
         assert_eq!(world[1].said("the first start needs all nodes; waits for 2"), lines);
     }
-    let client = world.client(7_001);
+    let client = world.client(1);
     client.put(&status());
     world.settle();
     let reply: Reply<(), ()> = client.take(Kind::Reply, GROUP);
@@ -113,8 +114,8 @@ fn each_reason_for_a_refusal_is_logged_once_and_makes_the_pause_250_ms() {
 
 #[test]
 fn a_node_that_is_told_that_it_is_outdated_ends_and_remembers_that() {
-    let mut world = World::running(KIND);
-    world.crash(2);
+    let mut world = World::running(PLAN);
+    world.kill(2);
     world.elsewhere = Elsewhere::Answers;
     world.pass(50);
     let end = world.answer(7_002);
@@ -129,9 +130,9 @@ fn a_node_that_is_told_that_it_is_outdated_ends_and_remembers_that() {
 
 #[test]
 fn a_node_with_an_empty_folder_is_refused_and_takes_no_part() {
-    let mut world = World::running(KIND);
-    world.crash(2);
-    world.start(KIND, 2, Computer::new(9));
+    let mut world = World::running(PLAN);
+    world.kill(2);
+    world.start_on(2, Computer::new(9));
     world.pass(3_000);
     assert_eq!(world[2].said("node 1 at 127.0.0.1:7001: node 2 had another data folder"), 1);
     assert_eq!(world[2].server.raft().unwrap().log().last().index.number(), 0);
@@ -140,7 +141,7 @@ fn a_node_with_an_empty_folder_is_refused_and_takes_no_part() {
 #[test]
 fn a_member_of_a_single_group_and_an_inquiry_are_sent_away() {
     let mut world = alone(Elsewhere::Hangs);
-    let first = frame::value_of(&introduction(Of::Raft(2), 2, 1), Kind::Hello, GROUP);
+    let first = frame::value_of(&introduction(Raft.founders(2), 2, 1), Kind::Hello, GROUP);
     let Ok(FirstFrame::Introduction(old, _)) = first else { panic!("{first:?}") };
     let member =
         world.say(7_001, &frame::encode::<protocol::Hello>(Kind::Hello, GROUP, &old).unwrap());
@@ -162,8 +163,8 @@ fn a_batch_must_name_the_group_of_the_nodes() {
 
 #[test]
 fn two_turns_are_a_millisecond_apart() {
-    let mut world = World::running(Of::Cluster(1));
-    let (client, ask) = (world.client(7_001), protocol::Ask::<(), ()>::Status);
+    let mut world = World::running(Cluster.founders(1));
+    let (client, ask) = (world.client(1), protocol::Ask::<(), ()>::Status);
     let request = protocol::Request { number: 1, ask };
     let mut ask = |pause| {
         client.send(Kind::Request, quorate::id::GroupId::ZERO, &request);
@@ -186,8 +187,7 @@ fn a_node_remembers_how_much_log_another_one_had() {
         world.pass(2);
     }
     world.pass(500);
-    let computer = world.crash(1);
-    world.start(KIND, 1, computer);
+    world.restart(1);
     hello.life.run.starts += 1;
     for (last, is_refused) in [(99, true), (100, false)] {
         hello.life.last = last;
@@ -202,19 +202,16 @@ fn a_new_node_that_takes_the_place_of_another_one_stops_in_order_to_start_again(
     end.send(Kind::Hello, NODES, &Answer::Refused(Refusal::OtherSlot(vec![NodeId::new(1)])));
     world.settle();
     assert_eq!(world[1].failure(), quorate_host::group::cluster::HAS_MOVED);
-    let computer = world.crash(1);
-    world.start(KIND, 1, computer);
+    world.restart(1);
     world.settle();
     assert_eq!(world.answer(7_002).take::<Hello>(Kind::Hello, NODES).life.slot.number(), 2);
 }
 
 #[test]
 fn such_a_node_of_an_application_goes_on_by_itself() {
-    let (mut world, computer) = (World::new(Elsewhere::Answers), Computer::new(1));
-    let config =
-        quorate_host::config::ServerConfig::Cluster(crate::harness::files::cluster_config(1, 2));
-    let builder = quorate_host::server::Builder::<crate::renewal::State, _>::application(config);
-    world.add(1, builder.open_on(&computer, world.now()).unwrap(), computer);
+    let mut world = World::new(PLAN).with_program(programs::shop);
+    world.elsewhere = Elsewhere::Answers;
+    world.start(1);
     world.settle();
     let end = world.answer(7_002);
     end.send(Kind::Hello, NODES, &Answer::Refused(Refusal::OtherSlot(vec![NodeId::new(1)])));
@@ -235,8 +232,7 @@ fn how_much_log_another_node_has_is_written_every_100_ms_at_most() {
             end.send(Kind::Member, NODES, &Item::<()>::Last(last));
             world.settle();
         }
-        let computer = world.crash(1);
-        world.start(KIND, 1, computer);
+        world.restart(1);
         hello.life.run.starts += 1;
         for (last, is_refused) in [(49, true), (99, is_written)] {
             hello.life.last = last;
@@ -254,7 +250,7 @@ fn a_meeting_whose_connection_has_ended_meanwhile_counts_for_nothing() {
     world.pass(5_000);
     assert!(link.is_closed() && end.is_closed());
     world[1].release();
-    let client = world.client(7_001);
+    let client = world.client(1);
     client.send(
         Kind::Request,
         DIRECTORY,
@@ -270,8 +266,7 @@ fn a_node_that_knows_of_fewer_replacements_is_told_them_once() {
     let (mut world, mut hello) = (alone(Elsewhere::Answers), hello());
     let replaced = Refusal::OtherSlot(vec![NodeId::new(2)]);
     for refusal in [replaced.clone(), Refusal::OtherSlot(Vec::new())] {
-        let computer = world.crash(1);
-        world.start(KIND, 1, computer);
+        world.restart(1);
         world.settle();
         let end = world.answer(7_002);
         end.send(Kind::Hello, NODES, &Answer::Refused(refusal));

@@ -1,7 +1,5 @@
 //! An early report counts only for the requests that its member knew (C16).
 
-use crate::harness::peers::{client, signed_request};
-use crate::harness::{Elsewhere, End, GROUP, Of, World};
 use quorate::group::Decree;
 use quorate::lease::{Command, Name, Response, custody, holder};
 use quorate::time::Span;
@@ -9,6 +7,9 @@ use quorate_host::group::council::{Answered, Asked};
 use quorate_host::group::hybrid::Decided;
 use quorate_host::signing::Reply;
 use quorate_host::wire::frame::Kind;
+use quorate_kit::Kind::Hybrid;
+use quorate_kit::simulated::peers::{client, signed_request};
+use quorate_kit::simulated::{Elsewhere, End, GROUP, World};
 
 const LASTS: Span = Span::secs(10);
 
@@ -16,7 +17,7 @@ fn acquire(id: u8, number: u64, scope: &str, to: &[End]) {
     let [scope, holder] = [scope, &id.to_string()].map(|it| Name::new(it).unwrap());
     let command = custody::Command::Lease(Command::Acquire { scope, holder, duration: LASTS });
     let asked = Asked::<_, ()>::Command(Decree::Critical(command)).to_bytes().unwrap();
-    to.iter().for_each(|it| it.put(&signed_request(Of::Hybrid, id, number, &asked)));
+    to.iter().for_each(|it| it.put(&signed_request(Hybrid, id, number, &asked)));
 }
 
 fn is_granted(end: &End) -> bool {
@@ -32,11 +33,11 @@ fn is_granted(end: &End) -> bool {
 /// A request of the client `first` reaches the backups, and their early reports take 5 s. Then Ann asks for the lease.
 /// No member lies.
 fn assert_lease_lasts((first, reaches_primary): (u8, bool), anns_number: u64) {
-    let mut world = World::of(Of::Hybrid, 1..=4, Elsewhere::Refuses);
+    let mut world = World::of(Hybrid, 1..=4, Elsewhere::Refuses);
     world.delay_ms = 2;
     world.pass(5_000);
     let [firsts, anns, bobs] =
-        [first, 11, 12].map(|id| [1, 2, 3, 4].map(|to| world.prove_to(Of::Hybrid, to, client(id))));
+        [first, 11, 12].map(|id| [1, 2, 3, 4].map(|to| world.prove_to(to, client(id))));
     acquire(first, 1, "other", &firsts[1..]);
     world.settle();
     world.jump(5_000);

@@ -2,21 +2,21 @@
 
 mod erased;
 
-use crate::harness::files::{raft_config, raft_file};
-use crate::harness::peers::open_and;
-use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
 use quorate::id::{Index, Slot};
 use quorate::lease::Table;
 use quorate::raft::Raft;
 use quorate::rng::Rng;
-use quorate_host::config::settings::Settings;
 use quorate_host::disk::Disk as _;
-use quorate_host::server::Builder;
-use quorate_host::service::lease;
 use quorate_host::storage::platform::Platform as _;
-use std::collections::BTreeMap;
+use quorate_kit::simulated::peers::open_and;
+use quorate_kit::simulated::{
+    Computer, Elsewhere, FOLDER, GROUP, Launch, Parts as _, World, config_of,
+};
+use quorate_kit::{Kind, Plan};
+use std::time::Duration;
 
-const KIND: Of = Of::Raft(3);
+const THREE: Plan = Kind::Raft.founders(3);
+const FIVE: Plan = Kind::Raft.founders(5);
 
 /// Runs until one of these founders leads, and separates that one from all others before its first entry leaves.
 fn cut_off_first_leader(world: &mut World, ids: &[u8]) -> u8 {
@@ -41,7 +41,7 @@ fn takes_part_again(world: &mut World, first: u8) {
     assert!(world.grants(leader, 7, 1));
     world.cuts.clear();
     world.pass(3_000);
-    world.crash(leader);
+    world.kill(leader);
     world.pass(3_000);
     let mut rest = (1..=3).filter(|it| *it != leader);
     let next = rest.find(|id| world.grants(*id, 8, 10 + u64::from(*id)));
@@ -51,11 +51,9 @@ fn takes_part_again(world: &mut World, first: u8) {
 
 #[test]
 fn a_first_leader_takes_part_after_the_others_have_restarted_and_founded_the_group() {
-    let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+    let mut world = World::of(THREE, 1..=3, Elsewhere::Refuses);
     let first = cut_off_first_leader(&mut world, &[1, 2, 3]);
-    for (id, computer) in [1, 2, 3].map(|id| (id, world.crash(id))) {
-        world.start(KIND, id, computer);
-    }
+    world.restart_each(1..=3);
     world.pass(5_000);
     takes_part_again(&mut world, first);
 }
@@ -64,10 +62,10 @@ fn a_first_leader_takes_part_after_the_others_have_restarted_and_founded_the_gro
 fn a_first_leader_takes_part_after_a_late_founder_has_brought_another_identity() {
     // Some of these computers draw a smaller identity than the first two.
     for seed in (10..130).step_by(10) {
-        let mut world = World::new(Elsewhere::Refuses);
-        (1..=2).for_each(|id| world.start(KIND, id, Computer::new(seed + id)));
+        let mut world = World::new(THREE);
+        (1..=2).for_each(|id| world.start_on(id, Computer::new(seed + id)));
         let first = cut_off_first_leader(&mut world, &[1, 2]);
-        world.start(KIND, 3, Computer::new(seed));
+        world.start_on(3, Computer::new(seed));
         world.pass(5_000);
         takes_part_again(&mut world, first);
     }
@@ -76,16 +74,14 @@ fn a_first_leader_takes_part_after_a_late_founder_has_brought_another_identity()
 #[test]
 fn a_first_leader_takes_the_place_of_a_founder_that_has_gone_before_they_met_again() {
     for gone in 1..=2 {
-        let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+        let mut world = World::of(THREE, 1..=3, Elsewhere::Refuses);
         let first = cut_off_first_leader(&mut world, &[1, 2, 3]);
-        for (id, computer) in [1, 2, 3].map(|id| (id, world.crash(id))) {
-            world.start(KIND, id, computer);
-        }
+        world.restart_each(1..=3);
         world.pass(5_000);
         let (leader, gone) = (world.leader(), (first + gone - 1) % 3 + 1);
         assert!(world.grants(leader, 7, 1));
         world.pass(200);
-        world.crash(gone);
+        world.kill(gone);
         world.cuts.clear();
         world.pass(5_000);
         let rest = 6 - first - gone;
@@ -96,10 +92,10 @@ fn a_first_leader_takes_the_place_of_a_founder_that_has_gone_before_they_met_aga
 
 #[test]
 fn a_first_leader_stays_out_of_a_group_whose_founders_it_has_never_met() {
-    let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+    let mut world = World::of(THREE, 1..=3, Elsewhere::Refuses);
     let first = cut_off_first_leader(&mut world, &[1, 2, 3]);
     for id in (1..=3).filter(|it| *it != first) {
-        world.start(KIND, id, Computer::new(id + 10));
+        world.start_on(id, Computer::new(id + 10));
     }
     world.pass(5_000);
     world.cuts.clear();
@@ -110,8 +106,7 @@ fn a_first_leader_stays_out_of_a_group_whose_founders_it_has_never_met() {
 
 #[test]
 fn a_first_leader_and_its_only_follower_take_part_after_three_others_have_founded_the_group() {
-    let kind = Of::Raft(5);
-    let mut world = World::of(kind, 1..=5, Elsewhere::Refuses);
+    let mut world = World::of(FIVE, 1..=5, Elsewhere::Refuses);
     let first = cut_off_first_leader(&mut world, &[1, 2, 3, 4, 5]);
     let follower = first % 5 + 1;
     let rest = Vec::from_iter((1..=5).filter(|it| ![first, follower].contains(it)));
@@ -119,9 +114,7 @@ fn a_first_leader_and_its_only_follower_take_part_after_three_others_have_founde
     [first, follower].into_iter().for_each(|id| world.cut(id, rest.clone()));
     world.pass(120);
     assert!(world[follower].server.raft().unwrap().log().last().index.number() > 0);
-    for (id, computer) in Vec::from_iter(rest.iter().map(|id| (*id, world.crash(*id)))) {
-        world.start(kind, id, computer);
-    }
+    world.restart_each(rest.clone());
     world.pass(5_000);
     world.cuts.clear();
     world.pass(3_000);
@@ -134,12 +127,11 @@ fn a_first_leader_and_its_only_follower_take_part_after_three_others_have_founde
 /// A founder that lost its disk could vote twice in one term.
 #[test]
 fn a_founder_that_restarts_founds_nothing_with_one_that_has_lost_its_disk() {
-    let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+    let mut world = World::of(THREE, 1..=3, Elsewhere::Refuses);
     let first = cut_off_first_leader(&mut world, &[1, 2, 3]);
     let (lost, restarted) = (first % 3 + 1, (first + 1) % 3 + 1);
-    let computer = world.crash(restarted);
-    world.start(KIND, restarted, computer);
-    world.start(KIND, lost, Computer::new(9));
+    world.restart(restarted);
+    world.start_on(lost, Computer::new(9));
     world.pass(5_000);
     assert_eq!(world[restarted].server.raft().unwrap().commit().number(), 0);
     assert_eq!(world[restarted].said("it had another data folder"), 1);
@@ -150,9 +142,9 @@ fn a_founder_that_restarts_founds_nothing_with_one_that_has_lost_its_disk() {
 #[test]
 fn a_founder_that_has_missed_all_entries_grants_no_lease_with_an_erased_one() {
     for glimpses in [false, true] {
-        let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+        let mut world = World::of(THREE, 1..=3, Elsewhere::Refuses);
         world.pass(60);
-        let computer = world.crash(3);
+        world.kill(3);
         world.pass(3_000);
         let (leader, erased) = (world.leader(), 3 - world.leader());
         assert!(world.grants(leader, 7, 1));
@@ -162,10 +154,10 @@ fn a_founder_that_has_missed_all_entries_grants_no_lease_with_an_erased_one() {
             &mut world,
             if glimpses { &[(1, 3), (2, 3)][usize::from(leader) - 1..][..1] } else { &[] },
         );
-        world.start(KIND, 3, computer);
+        world.start(3);
         world.settle();
         link_only(&mut world, &[(erased, 3)]);
-        world.start(KIND, erased, Computer::new(9));
+        world.start_on(erased, Computer::new(9));
         world.pass(6_000);
         assert!(!world.grants(3, 7, 2));
         link_only(&mut world, &[(leader, 3)]);
@@ -177,41 +169,32 @@ fn a_founder_that_has_missed_all_entries_grants_no_lease_with_an_erased_one() {
 #[test]
 fn a_founder_follows_the_second_disk_of_another_once_that_has_applied_entries() {
     for seed in [10, 20, 30, 40] {
-        let mut world = World::of(KIND, 1..=2, Elsewhere::Refuses);
+        let mut world = World::of(THREE, 1..=2, Elsewhere::Refuses);
         world.pass(100);
-        let computer = world.crash(1);
-        (2..=3).for_each(|id| world.start(KIND, id, Computer::new(seed + id)));
+        let computer = world.kill(1);
+        (2..=3).for_each(|id| world.start_on(id, Computer::new(seed + id)));
         world.pass(5_000);
-        world.crash(3);
-        world.start(KIND, 1, computer);
+        world.kill(3);
+        world.start_on(1, computer);
         grant_once(&mut world, &[1, 2]);
     }
 }
 
 #[test]
 fn founders_that_need_all_others_found_no_second_group_with_empty_folders() {
-    let start = |world: &mut World, id, computer| {
-        let (config, mut settings) = (raft_config(&raft_file(id, 3)), Settings::default());
-        settings.needs_all_founders = true;
-        let server =
-            Builder::raft(config, settings, lease::table()).open_on(&computer, world.now());
-        world.add(id, server.unwrap(), computer);
-    };
-    let mut world = World::new(Elsewhere::Refuses);
-    (1..=3).for_each(|id| start(&mut world, id, Computer::new(id)));
+    let mut world = unfounded(3, true);
+    world.start_founders();
     grant_once(&mut world, &[1, 2, 3]);
-    world.crash(1);
-    (2..=3).for_each(|id| start(&mut world, id, Computer::new(10 + id)));
+    world.kill(1);
+    (2..=3).for_each(|id| world.start_on(id, Computer::new(10 + id)));
     world.pass(10_000);
     assert!(!world.grants(2, 7, 3) && !world.grants(3, 7, 4));
     assert_eq!(world[2].said("waits for node 1"), 1);
 }
 
 /// Lets the founders beside the first leader start again, and separates their own first leader from all others.
-fn overtake_in_vain(world: &mut World, kind: Of, rest: &[u8]) -> u8 {
-    for (id, computer) in Vec::from_iter(rest.iter().map(|id| (*id, world.crash(*id)))) {
-        world.start(kind, id, computer);
-    }
+fn overtake_in_vain(world: &mut World, rest: &[u8]) -> u8 {
+    world.restart_each(rest.iter().copied());
     cut_off_first_leader(world, rest)
 }
 
@@ -228,11 +211,11 @@ fn grant_once(world: &mut World, ids: &[u8]) {
 
 #[test]
 fn two_first_leaders_that_have_applied_nothing_form_one_group() {
-    let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+    let mut world = World::of(THREE, 1..=3, Elsewhere::Refuses);
     let first = cut_off_first_leader(&mut world, &[1, 2, 3]);
     let rest = Vec::from_iter((1..=3).filter(|it| *it != first));
-    let second = overtake_in_vain(&mut world, KIND, &rest);
-    world.crash(6 - first - second);
+    let second = overtake_in_vain(&mut world, &rest);
+    world.kill(6 - first - second);
     grant_once(&mut world, &[first, second]);
 }
 
@@ -240,16 +223,16 @@ fn two_first_leaders_that_have_applied_nothing_form_one_group() {
 fn a_first_leader_forms_a_group_with_a_founder_whose_own_leader_is_lost_at_any_early_moment() {
     for millis in [0, 1, 2, 5, 20, 60, 120] {
         for seed in [10, 20, 30] {
-            let mut world = World::new(Elsewhere::Refuses);
-            (1..=2).for_each(|id| world.start(KIND, id, Computer::new(seed + id)));
+            let mut world = World::new(THREE);
+            (1..=2).for_each(|id| world.start_on(id, Computer::new(seed + id)));
             let first = cut_off_first_leader(&mut world, &[1, 2]);
-            world.start(KIND, 3, Computer::new(seed));
+            world.start_on(3, Computer::new(seed));
             let other = 3 - first;
-            let second = overtake_in_vain(&mut world, KIND, &[other, 3]);
+            let second = overtake_in_vain(&mut world, &[other, 3]);
             world.cuts.clear();
             world.cut(first, 1..=3);
             world.pass(millis);
-            world.crash(second);
+            world.kill(second);
             grant_once(&mut world, &[first, other + 3 - second]);
         }
     }
@@ -257,16 +240,15 @@ fn a_first_leader_forms_a_group_with_a_founder_whose_own_leader_is_lost_at_any_e
 
 #[test]
 fn a_first_leader_takes_part_although_a_founder_that_it_has_met_stays_away() {
-    let kind = Of::Raft(5);
-    let mut world = World::of(kind, 1..=5, Elsewhere::Refuses);
+    let mut world = World::of(FIVE, 1..=5, Elsewhere::Refuses);
     let first = cut_off_first_leader(&mut world, &[1, 2, 3, 4, 5]);
     let mut rest = Vec::from_iter((1..=5).filter(|it| *it != first));
-    world.crash(rest.pop().unwrap());
-    let second = overtake_in_vain(&mut world, kind, &rest);
+    world.kill(rest.pop().unwrap());
+    let second = overtake_in_vain(&mut world, &rest);
     world.cuts.clear();
     world.cut(first, 1..=5);
     world.pass(3_000);
-    world.crash(second);
+    world.kill(second);
     rest.retain(|it| *it != second);
     grant_once(&mut world, &[first, rest[0], rest[1]]);
 }
@@ -283,10 +265,10 @@ fn link_only(world: &mut World, pairs: &[(u8, u8)]) {
 #[test]
 fn a_founder_between_two_first_leaders_that_cannot_reach_each_other_stays_with_one() {
     for pause in [0, 100, 1_000, 5_000] {
-        let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+        let mut world = World::of(THREE, 1..=3, Elsewhere::Refuses);
         let first = cut_off_first_leader(&mut world, &[1, 2, 3]);
         let rest = Vec::from_iter((1..=3).filter(|it| *it != first));
-        let second = overtake_in_vain(&mut world, KIND, &rest);
+        let second = overtake_in_vain(&mut world, &rest);
         let between = 6 - first - second;
         world.pass(pause);
         link_only(&mut world, &[(first, between), (second, between)]);
@@ -314,15 +296,14 @@ fn accept_without_entries(world: &mut World, leader: u8, founders: &[u8]) {
 #[test]
 fn a_founder_that_has_only_the_identity_of_a_lost_first_leader_forms_a_group_with_two_others() {
     for second_commits in [false, true] {
-        let kind = Of::Raft(5);
-        let mut world = World::of(kind, 1..=5, Elsewhere::Refuses);
+        let mut world = World::of(FIVE, 1..=5, Elsewhere::Refuses);
         let first = cut_off_first_leader(&mut world, &[1, 2, 3, 4, 5]);
         let mut rest = Vec::from_iter((1..=5).filter(|it| *it != first));
         let lone = rest.pop().unwrap();
         accept_without_entries(&mut world, first, &[lone]);
-        world.crash(first);
+        world.kill(first);
         link_only(&mut world, &[(rest[0], rest[1]), (rest[0], rest[2]), (rest[1], rest[2])]);
-        let second = overtake_in_vain(&mut world, kind, &rest);
+        let second = overtake_in_vain(&mut world, &rest);
         rest.retain(|it| *it != second);
         if second_commits {
             link_only(&mut world, &[(second, rest[0]), (second, rest[1])]);
@@ -330,7 +311,7 @@ fn a_founder_that_has_only_the_identity_of_a_lost_first_leader_forms_a_group_wit
         } else {
             accept_without_entries(&mut world, second, &rest[..1]);
         }
-        world.crash(second);
+        world.kill(second);
         grant_once(&mut world, &[lone, rest[0], rest[1]]);
     }
 }
@@ -342,15 +323,20 @@ fn the_follower_of_a_first_leader_stays_out_of_a_group_with_other_entries_of_tha
     [0, 20, 30, 40].into_iter().for_each(elect_two_leaders_of_one_term);
 }
 
+/// Starts a founder whose election timeout has so many milliseconds.
+fn start_with_timeout(world: &mut World, id: u8, millis: u64, computer: Computer) {
+    let plan =
+        world.plan.clone().with(move |it| it.election_timeout(Duration::from_millis(millis)));
+    world.start_as(Launch { config: config_of(plan, id), computer, ..world.launch(id) });
+}
+
 /// Five founders, of which nodes 2 and 3 have elected node 1. They have not met each other, and no entry has left node 1.
 fn elected_over_few_links(seed: u8) -> World {
-    let mut world = World::new(Elsewhere::Refuses);
+    let mut world = World::new(FIVE);
     link_only(&mut world, &[(1, 2), (1, 3), (2, 5), (3, 4)]);
     for id in 1..=5 {
-        let (mut config, computer) = (raft_config(&raft_file(id, 5)), Computer::new(id + seed));
-        config.group.heartbeat_timeout_ms = Some(if id == 1 { 150 } else { 1_000 });
-        let builder = Builder::raft(config, Settings::default(), lease::table());
-        world.add(id, builder.open_on(&computer, world.now()).unwrap(), computer);
+        let millis = if id == 1 { 150 } else { 1_000 };
+        start_with_timeout(&mut world, id, millis, Computer::new(id + seed));
     }
     assert_eq!(cut_off_first_leader(&mut world, &[1, 2, 3, 4, 5]), 1);
     world
@@ -358,20 +344,20 @@ fn elected_over_few_links(seed: u8) -> World {
 
 /// Restarts one of five founders without its memory of the others' disks, as a released program does.
 fn restart_forgetful(world: &mut World, id: u8) {
-    let computer = world.crash(id);
-    let folder = computer.open(&raft_config(&raft_file(1, 0)).node.data).unwrap();
+    let computer = world.kill(id);
+    let folder = computer.open(FOLDER.as_ref()).unwrap();
     folder.remove("group").and_then(|()| folder.sync_folder()).unwrap();
-    world.start(Of::Raft(5), id, computer);
+    world.start_on(id, computer);
 }
 
 fn elect_two_leaders_of_one_term(seed: u8) {
-    let (kind, mut world) = (Of::Raft(5), elected_over_few_links(seed));
+    let mut world = elected_over_few_links(seed);
     link_only(&mut world, &[(1, 3)]);
     assert!(!world.grants(1, 7, 1));
     world.pass(1_000);
     assert!(world[3].server.raft().unwrap().log().last().index.number() > 1);
     restart_forgetful(&mut world, 5);
-    world.start(kind, 2, Computer::new(9));
+    world.start_on(2, Computer::new(9));
     link_only(&mut world, &[(1, 3), (2, 4), (2, 5), (4, 5)]);
     world.pass(8_000);
     let leader = world.leader();
@@ -386,26 +372,26 @@ fn elect_two_leaders_of_one_term(seed: u8) {
 /// lost. Node 2 has not met all of these three, and one of them stays away.
 #[test]
 fn the_follower_of_a_first_leader_takes_part_in_a_group_that_has_the_entries_of_that_leader() {
-    let (kind, mut world) = (Of::Raft(5), elected_over_few_links(0));
+    let mut world = elected_over_few_links(0);
     link_only(&mut world, &[(1, 2)]);
     assert!(!world.grants(1, 7, 1));
     world.pass(1_000);
     assert!(world[2].server.raft().unwrap().log().last().index.number() > 0);
 
     link_only(&mut world, &[(3, 4), (3, 5), (4, 5)]);
-    let second = overtake_in_vain(&mut world, kind, &[3, 4, 5]);
+    let second = overtake_in_vain(&mut world, &[3, 4, 5]);
     world.pass(1_000);
     link_only(&mut world, &[(1, second)]);
     world.pass(2_000);
     assert_eq!(world[1].said("so it takes their identity"), 1);
-    world.crash(second);
+    world.kill(second);
 
     let rest = Vec::from_iter((3..=5).filter(|it| *it != second));
     link_only(&mut world, &[(1, rest[0]), (1, rest[1])]);
     world.pass(5_000);
     assert!(world.grants(1, 8, 9));
     world.pass(200);
-    world.crash(1);
+    world.kill(1);
     world.cuts.clear();
     world.pass(8_000);
     assert_eq!(world[2].said("so it takes their identity"), 1, "{:#?}", world[2].log);
@@ -415,15 +401,15 @@ fn the_follower_of_a_first_leader_takes_part_in_a_group_that_has_the_entries_of_
 
 #[test]
 fn a_founder_that_starts_between_two_first_leaders_does_not_end() {
-    let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
+    let mut world = World::of(THREE, 1..=3, Elsewhere::Refuses);
     let first = cut_off_first_leader(&mut world, &[1, 2, 3]);
     let rest = Vec::from_iter((1..=3).filter(|it| *it != first));
-    let second = overtake_in_vain(&mut world, KIND, &rest);
+    let second = overtake_in_vain(&mut world, &rest);
     let between = 6 - first - second;
-    let computer = world.crash(between);
+    world.kill(between);
     world.pass(1_000);
     link_only(&mut world, &[(first, between), (second, between)]);
-    world.start(KIND, between, computer);
+    world.start(between);
     world.pass(3_000);
     assert_eq!(world[between].stopped, None);
     grant_once(&mut world, &[1, 2, 3]);
@@ -442,23 +428,20 @@ fn first_difference(world: &World, ids: [u8; 2]) -> Option<u64> {
 /// The voter of the first leader loses its disk. The third founder has only the identity of that leader, and leads the same term.
 #[test]
 fn a_founder_that_has_only_the_identity_of_a_first_leader_does_not_mix_their_entries() {
-    let mut world = World::new(Elsewhere::Refuses);
-    (1..=2).for_each(|id| world.start(KIND, id, Computer::new(id)));
+    let mut world = World::new(THREE);
+    world.start_each(1..=2);
     let first = cut_off_first_leader(&mut world, &[1, 2]);
     let voter = 3 - first;
     assert!(!world.grants(first, 7, 1));
-    world.crash(voter);
+    world.kill(voter);
     world.pass(1_000);
     // The first leader accepts node 3, and is cut off before it connects to that node.
     world.cuts.remove(&(3, first));
-    world.start(KIND, 3, Computer::new(3));
+    world.start_on(3, Computer::new(3));
     world.settle();
     world.cut(first, 1..=3);
     // The voter campaigns later than node 3.
-    let (mut config, computer) = (raft_config(&raft_file(voter, 3)), Computer::new(9));
-    config.group.heartbeat_timeout_ms = Some(1_000);
-    let builder = Builder::raft(config, Settings::default(), lease::table());
-    world.add(voter, builder.open_on(&computer, world.now()).unwrap(), computer);
+    start_with_timeout(&mut world, voter, 1_000, Computer::new(9));
     world.pass(3_000);
     assert!(world.grants(3, 7, 2));
     world.cuts.clear();
@@ -468,11 +451,11 @@ fn a_founder_that_has_only_the_identity_of_a_first_leader_does_not_mix_their_ent
 
 /// Node 5 elects node 1, loses its disk, and elects node 4 in the same term. The log of node 2 lacks that term, so it fits both.
 fn two_leaders_of_one_term_with_the_identity_of_a_third() -> World {
-    let (kind, mut world) = (Of::Raft(5), World::new(Elsewhere::Refuses));
+    let mut world = World::new(FIVE);
     for (leader, voter) in [(1, 2), (4, 3)] {
         link_only(&mut world, &[(leader, voter), (leader, 5), (voter, 5)]);
         for id in [leader, voter, 5] {
-            world.start(kind, id, Computer::new(10 * leader + id));
+            world.start_on(id, Computer::new(10 * leader + id));
         }
         world.pass(100);
         world.cut(voter, [5]);
@@ -504,8 +487,7 @@ fn two_leaders_of_one_term_that_take_the_identity_of_a_third_do_not_mix_their_en
 
 #[test]
 fn the_only_follower_of_a_lost_first_leader_takes_part_after_three_others_have_founded_the_group() {
-    let kind = Of::Raft(5);
-    let mut world = World::of(kind, 1..=5, Elsewhere::Refuses);
+    let mut world = World::of(FIVE, 1..=5, Elsewhere::Refuses);
     let first = cut_off_first_leader(&mut world, &[1, 2, 3, 4, 5]);
     let follower = first % 5 + 1;
     let mut rest = Vec::from_iter((1..=5).filter(|it| ![first, follower].contains(it)));
@@ -513,26 +495,24 @@ fn the_only_follower_of_a_lost_first_leader_takes_part_after_three_others_have_f
     [first, follower].into_iter().for_each(|id| world.cut(id, rest.clone()));
     world.pass(120);
     assert!(world[follower].server.raft().unwrap().log().last().index.number() > 0);
-    world.crash(first);
-    for (id, computer) in Vec::from_iter(rest.iter().map(|id| (*id, world.crash(*id)))) {
-        world.start(kind, id, computer);
-    }
+    world.kill(first);
+    world.restart_each(rest.clone());
     world.pass(5_000);
     world.cuts.clear();
     world.pass(3_000);
-    world.crash(rest.pop().unwrap());
+    world.kill(rest.pop().unwrap());
     grant_once(&mut world, &[follower, rest[0], rest[1]]);
 }
 
 #[test]
 fn a_first_leader_takes_part_in_a_group_that_has_started_from_a_snapshot() {
-    let mut world = World::new(Elsewhere::Refuses);
-    (1..=2).for_each(|id| world.start(KIND, id, Computer::new(id)));
+    let mut world = World::new(THREE);
+    world.start_each(1..=2);
     let first = cut_off_first_leader(&mut world, &[1, 2]);
     let voter = 3 - first;
-    world.start(KIND, 3, Computer::new(3));
+    world.start_on(3, Computer::new(3));
     world.pass(5_000);
-    let client = world.client(7_000 + u16::from(world.leader()));
+    let client = world.client(world.leader());
     let requests = open_and(GROUP, 5, ())[0].repeat(512);
     for _ in 0..80 {
         client.put(&requests);
@@ -541,9 +521,8 @@ fn a_first_leader_takes_part_in_a_group_that_has_started_from_a_snapshot() {
     }
     world.pass(1_000);
     assert!(world[3].server.raft().unwrap().log().start().index > Index::ZERO);
-    world.crash(voter);
-    let computer = world.crash(3);
-    world.start(KIND, 3, computer);
+    world.kill(voter);
+    world.restart(3);
     grant_once(&mut world, &[first, 3]);
 }
 
@@ -582,16 +561,16 @@ fn a_founder_whose_questions_do_not_reach_the_leader_commits_no_other_entries() 
 fn two_founders_without_entries_do_not_pass_the_identity_of_a_lost_leader_back_and_forth() {
     // With some of these computers, the lost leader has the smaller identity.
     for seed in [10, 20, 50] {
-        let (kind, mut world) = (Of::Raft(5), World::new(Elsewhere::Refuses));
-        (1..=5).for_each(|id| world.start(kind, id, Computer::new(seed + id)));
+        let mut world = World::new(FIVE);
+        (1..=5).for_each(|id| world.start_on(id, Computer::new(seed + id)));
         let first = cut_off_first_leader(&mut world, &[1, 2, 3, 4, 5]);
         let mut rest = Vec::from_iter((1..=5).filter(|it| *it != first));
-        world.crash(rest.pop().unwrap());
-        let second = overtake_in_vain(&mut world, kind, &rest);
+        world.kill(rest.pop().unwrap());
+        let second = overtake_in_vain(&mut world, &rest);
         rest.retain(|it| *it != second);
         accept_without_entries(&mut world, first, &[rest[0]]);
         accept_without_entries(&mut world, second, &[rest[1]]);
-        world.crash(first);
+        world.kill(first);
         grant_once(&mut world, &[second, rest[0], rest[1]]);
     }
 }
@@ -611,18 +590,18 @@ fn elect_at_second_attempt(world: &mut World, id: u8, voters: [u8; 2]) {
 /// The foreign node has an entry of term 2. The group has committed term 1, and only node 1 has an entry of term 3.
 #[test]
 fn a_foreign_founder_that_is_behind_only_an_uncommitted_entry_does_not_stop_the_group() {
-    let (kind, mut world) = (Of::Raft(5), World::new(Elsewhere::Refuses));
+    let mut world = World::new(FIVE);
     link_only(&mut world, &[(1, 3), (1, 5), (3, 5)]);
-    [1, 3, 4, 5].into_iter().for_each(|id| world.start(kind, id, Computer::new(10 + id)));
+    [1, 3, 4, 5].into_iter().for_each(|id| world.start_on(id, Computer::new(10 + id)));
     world.pass(100);
     elect_at_second_attempt(&mut world, 5, [1, 3]);
     link_only(&mut world, &[(4, 5)]);
     world.pass(1_000);
     assert_eq!(world[4].server.raft().unwrap().log().last().term.number(), 2);
-    world.crash(5);
+    world.kill(5);
 
     link_only(&mut world, &[(1, 2), (1, 3), (2, 3)]);
-    (1..=3).for_each(|id| world.start(kind, id, Computer::new(id)));
+    (1..=3).for_each(|id| world.start_on(id, Computer::new(id)));
     world.pass(100);
     world.cut(2, [3]);
     world.pass(5_000);
@@ -640,10 +619,11 @@ fn a_foreign_founder_that_is_behind_only_an_uncommitted_entry_does_not_stop_the_
     assert_eq!([2, 3].map(|id| world[id].stopped.clone()), [None, None], "{:#?}", world[4].log);
 }
 
-fn settings(needs_all_founders: bool) -> Settings {
-    let mut it = Settings::default();
-    it.needs_all_founders = needs_all_founders;
-    it
+/// So many founders, none of which runs yet.
+fn unfounded(count: u8, needs_all: bool) -> World {
+    let mut world = World::new(Kind::Raft.founders(count));
+    world.adjust(move |_, config| config.settings().needs_all_founders = needs_all);
+    world
 }
 
 /// Founders that crash, start late and lose connections at random.
@@ -651,29 +631,25 @@ struct Trouble {
     world: World,
     rng: Rng,
     count: u8,
-    down: BTreeMap<u8, Computer>,
+
     grants: usize,
-    needs_all: bool,
     /// The founders that have lost a disk. Only these may end.
     erased: Vec<u8>,
 }
 
 impl Trouble {
     fn new(seed: u64, count: u8, needs_all: bool) -> Self {
-        let (world, mut rng) = (World::new(Elsewhere::Refuses), Rng::new(seed));
+        let mut world = unfounded(count, needs_all);
+        let mut rng = Rng::new(seed);
         let base = rng.below(250) as u8;
-        let down = (1..=count).map(|id| (id, Computer::new(base + id))).collect();
-        let mut it = Self { world, rng, count, down, grants: 0, needs_all, erased: Vec::new() };
+        (1..=count).for_each(|id| world.provide(id, Computer::new(base + id)));
+        let mut it = Self { world, rng, count, grants: 0, erased: Vec::new() };
         (0..2 * count).for_each(|_| it.start_any());
         it
     }
 
-    fn running(&self) -> Vec<u8> {
-        (1..=self.count).filter(|it| !self.down.contains_key(it)).collect()
-    }
-
     fn serves(&self, id: u8) -> bool {
-        !self.down.contains_key(&id) && self.world[id].stopped.is_none()
+        !self.world.is_down(id) && self.world[id].stopped.is_none()
     }
 
     fn any(&mut self) -> u8 {
@@ -681,8 +657,8 @@ impl Trouble {
     }
 
     fn start(&mut self, id: u8) {
-        if let Some(computer) = self.down.remove(&id) {
-            self.world.start_with(Of::Raft(self.count), id, settings(self.needs_all), computer);
+        if self.world.is_down(id) {
+            self.world.start(id);
         }
     }
 
@@ -691,17 +667,17 @@ impl Trouble {
         self.start(id);
     }
 
-    fn crash(&mut self, id: u8) {
-        if !self.down.contains_key(&id) {
+    fn kill(&mut self, id: u8) {
+        if !self.world.is_down(id) {
             let end = &self.world[id].stopped;
             assert!(end.is_none() || self.erased.contains(&id), "node {id}: {end:?}");
-            self.down.insert(id, self.world.crash(id));
+            self.world.kill(id);
         }
     }
 
     /// Runs for a while. A new leader is cut off at once, or a few steps later.
     fn run(&mut self, millis: u64) {
-        let ids = self.running();
+        let ids = self.world.started();
         let terms = ids.iter().filter_map(|id| self.world[*id].server.raft());
         let led = terms.filter(|it| it.leads()).map(Raft::term).max();
         let is_new = |it: &Raft| it.leads() && Some(it.term()) > led;
@@ -713,7 +689,7 @@ impl Trouble {
         self.world.settle();
         for id in ids {
             if self.rng.below(3) > 0 && id != leader {
-                self.crash(id);
+                self.kill(id);
                 self.start(id);
             }
         }
@@ -722,7 +698,7 @@ impl Trouble {
     fn step(&mut self, client: u64) {
         let (one, other) = (self.any(), self.any());
         match self.rng.below(10) {
-            0 => self.crash(one),
+            0 => self.kill(one),
             1 | 2 => (0..3).for_each(|_| self.start_any()),
             3 => self.world.cuts.retain(|it| ![(one, other), (other, one)].contains(it)),
             4 => self.world.cuts.retain(|it| it.0 != one),
@@ -747,7 +723,7 @@ impl Trouble {
 
     /// The leader, if all running nodes have acknowledged and committed all its entries.
     fn followed_leader(&self) -> Option<u8> {
-        let (ids, raft) = (self.running(), |id| self.world[id].server.raft().unwrap());
+        let (ids, raft) = (self.world.started(), |id| self.world[id].server.raft().unwrap());
         let leader = ids.iter().copied().find(|id| raft(*id).leads())?;
         let last = raft(leader).log().last().index;
         let has_acknowledged = |id: u8| {
@@ -763,14 +739,14 @@ impl Trouble {
         (1..=self.count).for_each(|id| self.start(id));
         for _ in 0..self.count / 2 {
             let id = self.any();
-            self.crash(id);
+            self.kill(id);
         }
         self.world.cuts.clear();
         let leader = (0..60).find_map(|_| {
             self.world.pass(500);
             self.followed_leader()
         });
-        let ids = self.running();
+        let ids = self.world.started();
         let Some(leader) = leader else {
             let told = |id: &u8| {
                 let (node, raft) = (&self.world[*id], self.world[*id].server.raft().unwrap());

@@ -1,22 +1,22 @@
 //! What a hybrid node writes beside its logs: how far the group's time is held back, and changes without a quorum.
 
-use crate::harness::peers::{acquire, open_and, status};
-use crate::harness::{End, GROUP, Of, World};
-use quorate::data;
 use quorate::id::ClientId;
 use quorate::lease::{Name, custody};
-use quorate::replica;
+use quorate::{data, replica};
 use quorate_host::service::either::Extended;
 use quorate_host::wire::degraded::accepting;
 use quorate_host::wire::frame::Kind;
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
+use quorate_kit::Kind::Hybrid;
+use quorate_kit::simulated::peers::{acquire, open_and, status};
+use quorate_kit::simulated::{End, GROUP, World};
 
 const TWO_HOURS: u64 = 7_200_000;
 
 /// A group that has granted the lease 7 for an hour.
 fn with_lease() -> World {
-    let mut world = World::running(Of::Hybrid);
-    let client = world.client(7_000 + u16::from(world.leader()));
+    let mut world = World::running(Hybrid);
+    let client = world.client(world.leader());
     client.put(&open_and(GROUP, 7, custody::Command::Lease(acquire(7))).concat());
     world.pass(100);
     assert!(world.has_lease(GROUP, 7));
@@ -28,10 +28,7 @@ fn a_lease_outlasts_clocks_that_are_set_forward_and_a_restart_of_all_nodes() {
     let mut world = with_lease();
     world.set_forward = TWO_HOURS;
     world.pass(1_000);
-    for id in 1..=4 {
-        let computer = world.crash(id);
-        world.start(Of::Hybrid, id, computer);
-    }
+    world.restart_each(1..=4);
     world.pass(5_000);
     assert!(world.has_lease(GROUP, 7));
 }
@@ -39,7 +36,7 @@ fn a_lease_outlasts_clocks_that_are_set_forward_and_a_restart_of_all_nodes() {
 #[test]
 fn a_node_answers_nobody_until_it_has_written_that_the_time_is_held_back_by_25_ms_more() {
     let mut world = with_lease();
-    let client = world.client(7_001);
+    let client = world.client(1);
     for (more, is_written) in [(TWO_HOURS, true), (24, false), (1, true)] {
         world[1].holds = |it| it.contains("/held-back/");
         world.set_forward += more;
@@ -55,7 +52,7 @@ fn a_node_answers_nobody_until_it_has_written_that_the_time_is_held_back_by_25_m
 #[test]
 fn a_node_stops_if_it_cannot_write_that_the_time_is_held_back() {
     let mut world = with_lease();
-    let client = world.client(7_001);
+    let client = world.client(1);
     world[1].computer.state().fails = Some("/held-back/");
     world.set_forward = TWO_HOURS;
     client.put(&status());
@@ -75,10 +72,10 @@ fn a_change_without_a_quorum_is_answered_when_it_is_durable_and_refused_while_th
         world.settle();
     }
     let answer = |end: &End| -> Body { end.take::<Reply<_, _>>(Kind::Reply, GROUP).body };
-    let mut world = World::running(Of::Hybrid);
-    (2..=4).for_each(|id| drop(world.crash(id)));
+    let mut world = World::running(Hybrid);
+    world.kill_each(2..=4);
     world.pass(5_000);
-    let end = world.client(7_001);
+    let end = world.client(1);
     world[1].holds = |it| it.contains("/aside/");
     change(&mut world, &end, 1);
     assert_eq!(end.count(), 0);

@@ -1,30 +1,24 @@
 //! A new node asks a follower, which forwards its request.
 
-use crate::harness::files::{raft_config, raft_file};
-use crate::harness::{Computer, End, GROUP, Of, World};
 use quorate::id::{Incarnation, NodeId};
 use quorate::membership::roster::MemberId;
 use quorate_host::client::admin::Next;
-use quorate_host::client::join::Joining;
-use quorate_host::config::settings::Settings;
-use quorate_host::disk::folder::Identity;
-use quorate_host::server::Builder;
-use quorate_host::service::lease;
-use quorate_host::storage::platform::Platform as _;
 use quorate_host::wire::address_book::address_of;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
+use quorate_kit::Kind::Raft;
+use quorate_kit::simulated::{Computer, End, GROUP, Parts as _, World};
 use std::time::Duration;
 
 /// Three nodes, their leader, and the two followers.
 fn three() -> (World, u8, [u8; 2]) {
-    let world = World::running(Of::Raft(3));
+    let world = World::running(Raft);
     let leader = world.leader();
     (world, leader, [leader % 3 + 1, (leader + 1) % 3 + 1])
 }
 
 fn send(world: &mut World, to: u8, ask: Ask<(), ()>) -> End {
-    let end = world.client(7_000 + u16::from(to));
+    let end = world.client(to);
     end.send(Kind::Request, GROUP, &Request { number: 9, ask });
     world.settle();
     end
@@ -44,9 +38,8 @@ fn reply(end: &End) -> Option<ReplyBody<(), ()>> {
 
 /// Lets node 4 join, which knows one node. Returns the nodes that it has asked.
 fn join(world: &mut World, known: u8) -> Vec<u8> {
-    let (config, computer) = (raft_config(&raft_file(4, 0)), Computer::new(4));
-    let folder = computer.data_folder(&config.node.data, Identity { group: 1, node: 4 }).unwrap();
-    let joining = Joining::open_on(&config, folder, |_| unreachable!()).unwrap().unwrap();
+    let computer = Computer::new(4);
+    let joining = computer.joining(&world.config(4).into_raft());
     let mut request = joining.request(&[format!("127.0.0.1:700{known}")], Duration::from_secs(5));
     let (began, mut asked) = (world.millis(), Vec::new());
     let answer = loop {
@@ -63,8 +56,7 @@ fn join(world: &mut World, known: u8) -> Vec<u8> {
         }
     };
     joining.settle(answer).unwrap();
-    let builder = Builder::raft(config, Settings::default(), lease::table());
-    world.add(4, builder.open_on(&computer, world.now()).unwrap(), computer);
+    world.start_on(4, computer);
     world.pass(3_000);
     let [new, leader] = [4, world.leader()].map(|id| world[id].server.raft().unwrap());
     assert!(new.configuration().members().contains(new.config().me));
@@ -118,7 +110,7 @@ fn a_confirmed_request_waits_for_a_slow_commit_and_ends_with_its_leader() {
         world.pass(600);
         assert_eq!(reply(&end), None);
         if is_lost {
-            drop(world.crash(leader))
+            drop(world.kill(leader))
         } else {
             world[leader].release()
         }

@@ -1,13 +1,12 @@
 //! How many bytes wait for another member, before its link is open and while it does not read.
 
-use crate::harness::files::{Both, both, hybrid_config};
-use crate::harness::{Computer, Elsewhere, End, GROUP, World};
 use quorate::StateMachine;
 use quorate::id::{Members, Slot};
-use quorate_host::config::settings::Settings;
 use quorate_host::group::hybrid;
-use quorate_host::server::Builder;
 use quorate_host::wire::frame::{self, Kind};
+use quorate_kit::Kind::Hybrid;
+use quorate_kit::simulated::programs::Both;
+use quorate_kit::simulated::{Elsewhere, End, GROUP, World, programs};
 use std::sync::mpsc::{Sender, channel};
 
 type Packet = hybrid::Packet<<Both as StateMachine>::Command>;
@@ -38,13 +37,13 @@ fn bulk(length: usize) -> Packet {
 impl Link {
     /// It waits for the nonce.
     fn greeting() -> Self {
-        let (mut world, computer, (packets, queue)) =
-            (World::new(Elsewhere::Answers), Computer::new(1), channel());
+        let mut world = World::of(Hybrid, [], Elsewhere::Answers);
+        let (packets, queue) = channel();
         let to = Members::only(Slot::new(1));
         let rewriter = Box::new(move |_, _| queue.try_iter().map(|it| (to, it)).collect());
-        let builder = Builder::hybrid(hybrid_config(1), Settings::default(), both());
-        let opened = builder.lying_in_hybrid(Some(rewriter)).open_on(&computer, world.now());
-        world.add(1, opened.unwrap(), computer);
+        world.start_built(1, |config| {
+            programs::tolerating_liars(config).lying_in_hybrid(Some(rewriter))
+        });
         world.settle();
         Self { end: world.answer(7_102), world, packets }
     }

@@ -1,18 +1,20 @@
 //! Which nodes of a cluster lead: each its share, and none whose clock is wrong.
 
-use crate::harness::{Of, World};
 use quorate_host::wire::diagnostics::{NUMBER, READY};
+use quorate_kit::Kind;
+use quorate_kit::Kind::Cluster;
+use quorate_kit::simulated::World;
 
-const KIND: Of = Of::Cluster(3);
+const KIND: Kind = Cluster;
 
 #[test]
 fn a_node_that_returns_gets_its_share_after_five_seconds() {
     let mut world = World::running(KIND);
     world.create(1, 120);
     assert_eq!([1, 2, 3].map(|id| world.leads(id)), [40; 3]);
-    let second = world.crash(2);
+    world.kill(2);
     world.pass(3_000);
-    world.start(KIND, 2, second);
+    world.start(2);
     world.pass(4_500);
     assert_eq!(world.leads(2), 0);
     world.pass(2_000);

@@ -1,31 +1,37 @@
 //! The connections that a Raft node opens.
 
-use crate::harness::files::{raft_config, raft_file};
-use crate::harness::peers::{introduction, status};
-use crate::harness::{Computer, Elsewhere, End, GROUP, Of, World};
 use quorate::id::{Incarnation, NodeId};
-use quorate_host::config::settings::Settings;
-use quorate_host::server::Builder;
-use quorate_host::service::lease::table;
+use quorate_host::config::ServerConfig;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::introduction::{Answer, FirstFrame, Refusal};
 use quorate_host::wire::protocol::{Ask, Request, Welcome};
+use quorate_kit::Kind::{Hybrid, Raft};
+use quorate_kit::simulated::peers::{introduction, status};
+use quorate_kit::simulated::{
+    Computer, Elsewhere, End, FOLDER, GROUP, Launch, World, address, port,
+};
 use std::io::ErrorKind;
 
 fn alone(elsewhere: Elsewhere) -> World {
-    let mut world = World::of(Of::Raft(2), [1], elsewhere);
+    let mut world = World::of(Raft.founders(2), [1], elsewhere);
     world.settle();
     world
 }
 
-/// Node 1, whose file has a name for node 2.
+/// The configuration of one of so many founders, which has a name for node 2.
+pub(crate) fn naming_second(founders: u8, id: u8) -> ServerConfig {
+    let plan = Raft.founders(founders);
+    let named = |id| if id == 2 { "two:7002".to_owned() } else { address(id) };
+    plan.node(&plan.group(&named, &named), id, FOLDER).listen(address(id)).build().unwrap()
+}
+
+/// Node 1, whose configuration has a name for node 2.
 pub(crate) fn with_name(ports: &[u16], elsewhere: Elsewhere) -> World {
-    let (mut world, computer) = (World::new(elsewhere), Computer::new(1));
+    let mut world = World::of(Raft.founders(2), [], elsewhere);
+    let computer = Computer::new(1);
     let addresses = Vec::from_iter(ports.iter().map(|it| ([127, 0, 0, 1], *it).into()));
     computer.state().names.extend((!ports.is_empty()).then(|| ("two:7002".to_owned(), addresses)));
-    let config = raft_config(&raft_file(1, 2).replace("127.0.0.1:7002", "two:7002"));
-    let builder = Builder::raft(config, Settings::default(), table());
-    world.add(1, builder.open_on(&computer, world.now()).unwrap(), computer);
+    world.start_as(Launch { config: naming_second(2, 1), computer, ..world.launch(1) });
     world
 }
 
@@ -70,10 +76,10 @@ fn the_log_says_when_a_member_is_away_and_when_it_is_back() {
     assert_eq!(world[1].said("no connection to node 2"), 0);
     world.pass(3_000);
     assert_eq!(world[1].said("no connection to node 2"), 1);
-    world.start(Of::Raft(2), 2, Computer::new(2));
+    world.start_on(2, Computer::new(2));
     world.pass(2_000);
     assert_eq!(world[1].said("is back"), 1);
-    world.crash(2);
+    world.kill(2);
     world.settle();
     assert_eq!(world[1].said("is lost: the other end has closed it"), 1);
 }
@@ -142,7 +148,7 @@ fn each_address_of_a_name_is_tried_and_an_unknown_name_is_logged_once() {
 #[test]
 fn a_member_is_reached_at_the_address_that_it_has_given() {
     let mut world = with_name(&[8_008], Elsewhere::Refuses);
-    world.start(Of::Raft(2), 2, Computer::new(2));
+    world.start_on(2, Computer::new(2));
     world.pass(3_000);
     assert_eq!(world[1].said("node 2 is reached at 127.0.0.1:7002, no longer at two:7002"), 1);
     world.leader();
@@ -163,9 +169,9 @@ fn a_name_server_that_hangs_has_one_question_and_does_not_keep_the_node_running(
 #[test]
 fn a_connection_that_is_given_up_in_the_step_of_a_promise_is_closed() {
     for (me, other) in [(1, 2), (2, 1)] {
-        let mut world = World::of(Of::Raft(3), [me], Elsewhere::Refuses);
-        let member = world.connect(7_000 + u16::from(me));
-        member.put(&introduction(Of::Raft(3), other, me));
+        let mut world = World::of(Raft, [me], Elsewhere::Refuses);
+        let member = world.connect(port(me));
+        member.put(&introduction(Raft, other, me));
         world.elsewhere = Elsewhere::Hangs;
         world.jump(50);
         world.settle();
@@ -178,10 +184,10 @@ fn a_hybrid_node_asks_another_one_for_the_members_every_five_seconds() {
     let searches = |world: &World| {
         Vec::from_iter(world.attempts.iter().filter(|it| it.1 < 7_100).map(|it| it.0))
     };
-    let mut world = World::of(Of::Hybrid, [1], Elsewhere::Answers);
+    let mut world = World::of(Hybrid, [1], Elsewhere::Answers);
     world.pass(12_000);
     assert_eq!(searches(&world), [5_000, 12_000], "a node has 2 s for its answer");
-    let mut world = World::running(Of::Hybrid);
+    let mut world = World::running(Hybrid);
     let sockets = world[1].sockets();
     world.pass(7_000);
     assert_eq!(searches(&world), [[5_000; 4], [10_000; 4]].concat());
@@ -190,9 +196,9 @@ fn a_hybrid_node_asks_another_one_for_the_members_every_five_seconds() {
 
 #[test]
 fn the_connections_of_a_member_that_has_left_are_closed() {
-    let mut world = World::running(Of::Raft(3));
+    let mut world = World::running(Raft);
     let leader = world.leader();
-    let (leaves, client) = (leader % 3 + 1, world.client(7_000 + u16::from(leader)));
+    let (leaves, client) = (leader % 3 + 1, world.client(leader));
     // It keeps its connections open, and says nothing more.
     world.suspended = Some(leaves);
     let ask = Ask::<(), ()>::Leave { node: NodeId::new(leaves.into()) };
@@ -206,11 +212,11 @@ fn the_connections_of_a_member_that_has_left_are_closed() {
 
 #[test]
 fn a_node_stops_for_good_when_most_others_know_a_later_incarnation_of_it() {
-    let mut world = World::running(Of::Raft(3));
+    let mut world = World::running(Raft);
     let inquiry = frame::encode(Kind::Hello, GROUP, &FirstFrame::Inquiry).unwrap();
     let answers = [7_002, 7_003]
         .map(|port| (port, world.say(port, &inquiry).take::<Answer>(Kind::Hello, GROUP)));
-    (2..=3).for_each(|id| drop(world.crash(id)));
+    world.kill_each(2..=3);
     world.elsewhere = Elsewhere::Answers;
     world.pass(50);
     for (port, mut answer) in answers {
@@ -256,7 +262,7 @@ fn a_link_whose_socket_fails_logs_the_error_and_is_connected_anew() {
 
 #[test]
 fn an_introduction_waits_for_a_socket_that_takes_nothing_at_first() {
-    let mut world = World::of(Of::Raft(2), [1], Elsewhere::Answers);
+    let mut world = World::of(Raft.founders(2), [1], Elsewhere::Answers);
     while world.dialed.is_empty() {
         assert!(world.turn(1));
     }
@@ -294,7 +300,7 @@ fn a_name_without_addresses_is_resolved_again() {
 fn a_node_that_ends_does_not_connect_to_a_name_that_is_resolved_late() {
     let mut world = with_name(&[8_008], Elsewhere::Refuses);
     world[1].holds = |it| it.contains("two:");
-    let slow = world.client(7_001);
+    let slow = world.client(1);
     slow.allow(Some(0));
     slow.put(&status());
     world.stop(1);

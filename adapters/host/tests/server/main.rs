@@ -12,12 +12,12 @@ mod copies;
 mod costs;
 mod databases;
 mod early_reports;
+mod files;
 mod floors;
 mod foreign;
 mod founding;
 mod groups;
 mod groups_copy;
-mod harness;
 mod hybrid;
 mod hybrid_cluster;
 mod joins;
@@ -43,19 +43,21 @@ mod releases;
 mod renewal;
 mod replacements;
 mod restores;
+mod shelves;
 mod sick_groups;
 mod signed;
+mod signers;
 mod sizes;
 mod slots;
 mod starting;
 mod stopping;
 mod streams;
-mod texts;
 mod tls;
 mod trials;
 mod verification;
 mod vouching;
 mod without_quorum;
+mod writer;
 
 #[test]
 fn a_server_of_each_kind_takes_any_input() {

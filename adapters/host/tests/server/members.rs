@@ -1,63 +1,55 @@
 //! How a hybrid node follows a change of the members, and how it searches for one that it has missed.
 
-use crate::harness::computer::keys;
-use crate::harness::files::{both, hybrid_file, parse_hybrid};
-use crate::harness::{Computer, Elsewhere, End, GROUP, Of, World};
 use quorate::group::{Decree, OPERATOR};
-use quorate::id::{Members, NodeId, Slot};
-use quorate_host::config::settings::Settings;
+use quorate::id::{Members, NodeId};
 use quorate_host::group::council::Asked;
 use quorate_host::group::hybrid::{MEMBERS_CHANGED, Present};
-use quorate_host::server::Builder;
 use quorate_host::signing::{self, Speaker};
 use quorate_host::wire::diagnostics::GENERATION;
 use quorate_host::wire::frame::Kind;
 use quorate_host::wire::protocol::{Hello, Reply, ReplyBody, Request, Welcome};
-
-/// Starts one of five nodes.
-fn start(world: &mut World, id: u8, computer: Computer) {
-    let builder = Builder::hybrid(parse_hybrid(&hybrid_file(id, 5)), Settings::default(), both());
-    world.add(id, builder.open_on(&computer, world.now()).unwrap(), computer);
-}
-
-fn restart(world: &mut World, id: u8) {
-    let computer = world.crash(id);
-    start(world, id, computer);
-}
+use quorate_kit::Kind::Hybrid;
+use quorate_kit::simulated::peers::{keys_of, scope_of};
+use quorate_kit::simulated::{Elsewhere, End, GROUP, World, programs};
 
 fn five() -> World {
-    let mut world = World::new(Elsewhere::Refuses);
-    (1..=5).for_each(|id| start(&mut world, id, Computer::new(id)));
+    let mut world = World::new(Hybrid.founders(5)).with_program(programs::without_merging);
+    world.start_founders();
     world.pass(1_000);
     world
 }
 
 /// The operator asks for it. No time passes.
 fn remove_node_5(world: &mut World) {
-    let (config, keys) = (parse_hybrid(&hybrid_file(1, 5)).council, keys(0));
-    let (scope, end) = (config.scope(&config.roll().unwrap()), world.connect(7_101));
-    let (who, nonce) = (Speaker::Client(OPERATOR), end.take(Kind::Hello, GROUP));
-    end.send(Kind::Hello, GROUP, &signing::Hello::sign(&keys, &scope, who, Slot::new(0), nonce));
+    let scope = scope_of(world.config(1));
+    let operator = Speaker::Client(OPERATOR);
+    let end = world.prove_in(&scope, 1, operator);
     let change = Asked::<_, ()>::Command(Decree::<()>::Change { members: Members::first(4) });
-    let request = signing::Request::sign(&keys, &scope, OPERATOR, 1, &change.to_bytes().unwrap());
+    let request = signing::Request::sign(
+        &keys_of(operator),
+        &scope,
+        OPERATOR,
+        1,
+        &change.to_bytes().unwrap(),
+    );
     end.send(Kind::Request, GROUP, &request.unwrap());
     world.settle();
     assert_eq!(end.count(), 1);
 }
 
 fn generation(world: &mut World, id: u8) -> u32 {
-    let client = world.client(7_000 + u16::from(id));
+    let client = world.client(id);
     Present::read(&world.inquire(&client, GENERATION)).unwrap().generation
 }
 
 /// Node 4 was down while node 5 was removed, and is started again. Nodes 1 to 3 have stopped.
 fn missed() -> World {
     let mut world = five();
-    let away = world.crash(4);
+    world.kill(4);
     remove_node_5(&mut world);
     world.pass(3_000);
     (1..=3).for_each(|id| assert_eq!(world[id].failure(), MEMBERS_CHANGED));
-    start(&mut world, 4, away);
+    world.start(4);
     world
 }
 
@@ -70,11 +62,11 @@ fn the_members_stop_500_ms_after_a_change_and_go_on_without_the_removed_one() {
     world.pass(1);
     for id in 1..=4 {
         assert_eq!(world[id].failure(), MEMBERS_CHANGED);
-        restart(&mut world, id);
+        world.restart(id);
     }
     world.pass(3_000);
     assert_eq!((world[5].said("is no member any more"), &world[5].stopped), (1, &None));
-    world.crash(5);
+    world.kill(5);
     world.leader();
     assert_eq!([1, 2, 3, 4].map(|id| generation(&mut world, id)), [1; 4]);
 }
@@ -95,14 +87,14 @@ fn a_node_says_that_the_members_have_changed_only_when_it_has_written_them_down(
 #[test]
 fn a_node_that_has_missed_a_change_finds_it_with_its_first_search() {
     let mut world = missed();
-    world.crash(5);
-    (1..=3).for_each(|id| restart(&mut world, id));
+    world.kill(5);
+    (1..=3).for_each(|id| world.restart(id));
     world.pass(4_999);
     assert_eq!(world[4].stopped, None);
     // It may ask node 5 first.
     world.pass(5_001);
     assert_eq!(world[4].failure(), MEMBERS_CHANGED);
-    restart(&mut world, 4);
+    world.restart(4);
     world.pass(1_000);
     assert_eq!((generation(&mut world, 4), &world[4].stopped), (1, &None));
 }
@@ -110,13 +102,13 @@ fn a_node_that_has_missed_a_change_finds_it_with_its_first_search() {
 #[test]
 fn a_search_pauses_while_too_few_members_confirm_a_change() {
     let mut world = missed();
-    world.crash(5);
-    restart(&mut world, 1);
+    world.kill(5);
+    world.restart(1);
     world.attempts.clear();
     world.pass(20_000);
     assert_eq!(world[4].stopped, None);
     assert!((2..=16).contains(&world.attempts_on(7_001).len()), "{:?}", world.attempts_on(7_001));
-    restart(&mut world, 2);
+    world.restart(2);
     world.pass(20_000);
     assert_eq!(world[4].failure(), MEMBERS_CHANGED);
 }
@@ -139,7 +131,7 @@ fn welcome(world: &mut World, end: &End) -> u64 {
 
 #[test]
 fn a_search_asks_the_next_node_five_seconds_after_one_that_is_full_silent_or_invalid() {
-    let (mut world, mut ports) = (World::of(Of::Hybrid, [1], Elsewhere::Answers), Vec::new());
+    let (mut world, mut ports) = (World::of(Hybrid, [1], Elsewhere::Answers), Vec::new());
     for round in 0..4 {
         world.pass(5_000);
         let (port, end) = searched(&mut world);
@@ -161,7 +153,7 @@ fn a_search_asks_the_next_node_five_seconds_after_one_that_is_full_silent_or_inv
 
 #[test]
 fn a_search_fetches_what_a_node_claims_at_once_and_ignores_it_without_a_proof() {
-    let (mut world, mut ports) = (World::of(Of::Hybrid, [1], Elsewhere::Answers), Vec::new());
+    let (mut world, mut ports) = (World::of(Hybrid, [1], Elsewhere::Answers), Vec::new());
     world.pass(5_000);
     // Generation 1, with four members, has three bytes.
     for (number, answer) in [(GENERATION, "1 15 3"), (GENERATION - 1, "010f00")] {

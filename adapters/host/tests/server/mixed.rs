@@ -1,8 +1,5 @@
 //! Normal and critical commands at the same time, and what the end of an epoch costs.
 
-use crate::clock_steps::crash_all;
-use crate::harness::peers::{acquire, client, open_and, signed_request};
-use crate::harness::{Elsewhere, End, GROUP, Of, World};
 use quorate::group::Decree;
 use quorate::lease::Name;
 use quorate::lease::custody::{Command, Response};
@@ -10,25 +7,28 @@ use quorate_host::group::council::Asked;
 use quorate_host::service::lease::{Answer, Query};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
+use quorate_kit::Kind::Hybrid;
+use quorate_kit::simulated::peers::{acquire, client, open_and, signed_request};
+use quorate_kit::simulated::{Elsewhere, End, GROUP, World};
 
 const ALL: [u8; 4] = [1, 2, 3, 4];
 
 /// A hybrid group with the newest rules, whose packets take 1 ms.
 fn group() -> World {
-    let mut world = World::of(Of::Hybrid, ALL, Elsewhere::Refuses);
+    let mut world = World::of(Hybrid, ALL, Elsewhere::Refuses);
     world.delay_ms = 1;
     world.pass(4_000);
     world
 }
 
 fn signer(world: &mut World) -> [End; 4] {
-    ALL.map(|id| world.prove_to(Of::Hybrid, id, client(11)))
+    ALL.map(|id| world.prove_to(id, client(11)))
 }
 
 /// Asks for the lease with this number, by the critical command with this number.
 fn send_critical(ends: &[End], number: u64) {
     let asked = Asked::<_, ()>::Command(Decree::Critical(Command::Lease(acquire(number))));
-    let frame = signed_request(Of::Hybrid, 11, number, &asked.to_bytes().unwrap());
+    let frame = signed_request(Hybrid, 11, number, &asked.to_bytes().unwrap());
     ends.iter().for_each(|it| it.put(&frame));
 }
 
@@ -37,21 +37,14 @@ fn replies(end: &End) -> Vec<ReplyBody<Response, Answer>> {
     std::iter::from_fn(|| end.frame()).map(body).collect()
 }
 
-fn sum_of(world: &mut World, figure: &str) -> u64 {
-    let of = |id| {
-        let end = world.client(7_000 + u16::from(id));
-        world.figure(&end, figure)
-    };
-    ALL.map(of).iter().sum()
-}
-
 #[test]
 fn clients_notice_only_a_delay_and_no_leader_is_elected() {
     let mut world = group();
-    let (leader, signer) = (u16::from(world.leader()), signer(&mut world));
-    let [writer, reader] = [leader, leader % 4 + 1].map(|id| world.client(7_000 + id));
+    let leader = world.leader();
+    let signer = signer(&mut world);
+    let [writer, reader] = [leader, leader % 4 + 1].map(|id| world.client(id));
     let counts =
-        |world: &mut World| ["elections_started", "leader_changes"].map(|it| sum_of(world, it));
+        |world: &mut World| ["elections_started", "leader_changes"].map(|it| world.sum_of(it));
     let before = counts(&mut world);
     for millis in 0..500 {
         if millis % 50 == 0 {
@@ -75,8 +68,8 @@ fn clients_notice_only_a_delay_and_no_leader_is_elected() {
 fn each_request_gets_one_outcome_if_no_opening_comes() {
     let mut world = group();
     let (leader, signer) = (world.leader(), signer(&mut world));
-    let writer = world.client(7_000 + u16::from(leader));
-    ALL.into_iter().filter(|it| *it != leader).for_each(|id| drop(world.crash(id)));
+    let writer = world.client(leader);
+    ALL.into_iter().filter(|it| *it != leader).for_each(|id| drop(world.kill(id)));
     let [logged, held] = open_and(GROUP, 7, Command::Lease(acquire(7)));
     writer.put(&logged);
     world.pass(1);
@@ -93,7 +86,7 @@ fn each_request_gets_one_outcome_if_no_opening_comes() {
 #[test]
 fn a_lone_critical_command_takes_one_position_and_at_most_ten_fsyncs_of_each_member() {
     let mut world = group();
-    let (signer, before) = (signer(&mut world), sum_of(&mut world, "council_committed"));
+    let (signer, before) = (signer(&mut world), world.sum_of("council_committed"));
     let mut syncs = Vec::from_iter((1..=9).map(|number| {
         ALL.iter().for_each(|id| world[*id].computer.state().syncs = 0);
         send_critical(&signer, number);
@@ -102,7 +95,7 @@ fn a_lone_critical_command_takes_one_position_and_at_most_ten_fsyncs_of_each_mem
     }));
     syncs.sort_unstable();
     assert!(syncs[4] <= 10, "{syncs:?}");
-    assert_eq!(sum_of(&mut world, "council_committed") - before, 4 * 9);
+    assert_eq!(world.sum_of("council_committed") - before, 4 * 9);
 }
 
 #[test]
@@ -116,10 +109,7 @@ fn states_in_the_log_of_the_council_survive_a_power_failure_at_any_moment() {
             world.pass(pause);
         }
         assert!(signer.iter().all(|it| it.count() >= 3), "after {millis} ms");
-        for (id, computer) in (1..).zip(crash_all(&mut world)) {
-            computer.lose_power();
-            world.start(Of::Hybrid, id, computer);
-        }
+        world.restart_each(ALL);
         world.pass(4_000);
         assert!(world.has_lease(GROUP, number - 1));
     }

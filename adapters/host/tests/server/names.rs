@@ -1,40 +1,31 @@
 //! Host names: they are kept, all their addresses are tried, and the name server is spared.
 
-use crate::harness::files::{hybrid_file, parse_hybrid, raft_config, raft_file};
-use crate::harness::{Computer, Elsewhere, Of, World};
-use crate::links::with_name;
+use crate::files::{hybrid_file, parse_hybrid};
+use crate::links::{naming_second, with_name};
 use quorate::time::{Instant, Span};
 use quorate_host::__private::{Lookup, Race};
-use quorate_host::config::settings::Settings;
-use quorate_host::server::Builder;
-use quorate_host::service::lease::table;
+use quorate_kit::Kind::Raft;
+use quorate_kit::simulated::{Computer, Elsewhere, World, config_of};
 use std::net::SocketAddr;
 
 fn at(millis: u64) -> Instant {
     Instant::ORIGIN.after(Span::millis(millis))
 }
 
-fn start(world: &mut World, id: u8, file: &str, computer: Computer) {
-    let builder = Builder::raft(raft_config(file), Settings::default(), table());
-    world.add(id, builder.open_on(&computer, world.now()).unwrap(), computer);
-}
-
 #[test]
 fn a_member_remembers_a_name_that_its_file_lacks_until_the_owner_gives_it_up() {
-    let mut world = World::running(Of::Raft(2));
-    for (address, is_asked) in [("two:7002", true), ("127.0.0.1:7002", false)] {
-        let file = raft_file(2, 2);
-        let (before, after) = file.rsplit_once("127.0.0.1:7002").unwrap();
-        let computer = world.crash(2);
-        start(&mut world, 2, &[before, address, after].concat(), computer);
+    let mut world = World::running(Raft.founders(2));
+    for (config, is_asked) in [(naming_second(2, 2), true), (world.config(2), false)] {
+        world.kill(2);
+        world.start_with(2, config);
         world.pass(5_000);
-        let [one, two] = [1, 2].map(|id| world.crash(id));
+        let [one, _] = [1, 2].map(|id| world.kill(id));
         one.state().names.insert("two:7002".to_owned(), vec![([127, 0, 0, 1], 8_008).into()]);
         world.attempts.clear();
-        start(&mut world, 1, &raft_file(1, 0), one);
+        world.start_with(1, config_of(Raft.founders(0), 1));
         world.pass(100);
-        assert_eq!(!world.attempts_on(8_008).is_empty(), is_asked, "{address}");
-        world.start(Of::Raft(2), 2, two);
+        assert_eq!(!world.attempts_on(8_008).is_empty(), is_asked);
+        world.start(2);
     }
 }
 
@@ -76,7 +67,7 @@ fn a_member_that_is_away_is_looked_up_seldom_and_at_once_when_it_connects() {
     assert_eq!(world.attempts.len(), 20);
     world.attempts.dedup_by_key(|it| it.1);
     assert!((5..=6).contains(&world.attempts.len()), "{:?}", world.attempts);
-    world.start(Of::Raft(2), 2, Computer::new(2));
+    world.start_on(2, Computer::new(2));
     world.pass(60);
     assert_eq!(world[1].said("is back"), 1);
 }

@@ -1,22 +1,19 @@
 //! A member of a single group whose copy lacks entries, although all members that it knows accept it.
 
-use crate::harness::files::{self, raft_config, raft_file};
-use crate::harness::peers::open_and_acquire;
-use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
 use quorate::id::{Incarnation, NodeId};
 use quorate_host::client::admin::Next;
 use quorate_host::client::join::Joining;
-use quorate_host::config::settings::Settings;
-use quorate_host::disk::folder::Identity;
-use quorate_host::server::Builder;
-use quorate_host::service::lease;
 use quorate_host::storage::platform::Platform as _;
-use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::frame::{self, Kind as Frame};
 use quorate_host::wire::introduction::FirstFrame;
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request, Welcome};
+use quorate_kit::Kind::Raft;
+use quorate_kit::simulated::peers::open_and_acquire;
+use quorate_kit::simulated::{Computer, Elsewhere, FOLDER, GROUP, Parts as _, Watched, World};
+use quorate_kit::{Kind, Plan};
 use std::time::Duration;
 
-const KIND: Of = Of::Raft(3);
+const KIND: Kind = Raft;
 const ACCEPTED: &str = "is used because every other member has accepted it";
 
 /// The two other founders.
@@ -44,7 +41,7 @@ fn after_a_grant() -> (World, [u8; 3], Computer) {
     let ([keeper, behind], copy) = (beside(copied), world[copied].computer.copy());
     world.cut(behind, [copied, keeper]);
     assert!(world.grants(copied, 7, 1));
-    world.crash(copied);
+    world.kill(copied);
     world.cuts.clear();
     world.cut(behind, [keeper]);
     world.pass(1_000);
@@ -55,7 +52,7 @@ fn after_a_grant() -> (World, [u8; 3], Computer) {
 fn a_copy_elects_no_leader_that_lacks_a_lease() {
     let (mut world, [copied, keeper, behind], copy) = after_a_grant();
     world.cut_one_way(keeper, copied);
-    world.start(KIND, copied, copy);
+    world.start_on(copied, copy);
     world.pass(3_000);
     assert!(!grants_again(&mut world, &[copied, behind]));
     world.cuts.clear();
@@ -68,15 +65,15 @@ fn a_copy_elects_no_leader_that_lacks_a_lease_after_a_proxy_has_hung_up_for_a_me
     // The member returns after so many connections were closed.
     for closed in 1..=6 {
         let (mut world, [copied, keeper, behind], copy) = after_a_grant();
-        let computer = world.crash(keeper);
+        let computer = world.kill(keeper);
         world.cut_one_way(keeper, copied);
         world.elsewhere = Elsewhere::Answers;
-        world.start(KIND, copied, copy);
+        world.start_on(copied, copy);
         for _ in 0..closed {
             world.pass(50);
             world.dialed.clear();
         }
-        world.start(KIND, keeper, computer);
+        world.start_on(keeper, computer);
         world.pass(3_000);
         assert!(!grants_again(&mut world, &[copied, behind]), "{closed}");
         world.cuts.clear();
@@ -86,17 +83,17 @@ fn a_copy_elects_no_leader_that_lacks_a_lease_after_a_proxy_has_hung_up_for_a_me
 
 #[test]
 fn a_copy_is_accepted_by_a_member_that_understands_only_the_old_hello() {
-    let mut world = World::running(Of::Raft(2));
-    let [_, original] = [1, 2].map(|id| world.crash(id));
+    let mut world = World::running(Raft.founders(2));
+    let [_, original] = [1, 2].map(|id| world.kill(id));
     world.elsewhere = Elsewhere::Answers;
-    world.start(Of::Raft(2), 2, original.copy());
+    world.start_on(2, original.copy());
     let mut open = Vec::new();
     for _ in 0..100 {
         world.pass(10);
         for (_, end) in std::mem::take(&mut world.dialed) {
-            let first = frame::value_of(&end.frame().unwrap(), Kind::Hello, GROUP).unwrap();
+            let first = frame::value_of(&end.frame().unwrap(), Frame::Hello, GROUP).unwrap();
             if matches!(first, FirstFrame::Member { .. } | FirstFrame::Client) {
-                end.send(Kind::Hello, GROUP, &Welcome::Here { node: NodeId::new(1) });
+                end.send(Frame::Hello, GROUP, &Welcome::Here { node: NodeId::new(1) });
                 open.push(end);
             }
         }
@@ -108,7 +105,7 @@ fn a_copy_is_accepted_by_a_member_that_understands_only_the_old_hello() {
 fn a_folder_stays_a_copy_until_the_entries_that_it_lacked_are_on_its_disk() {
     let (mut world, [copied, keeper, behind], copy) = after_a_grant();
     world.cut_one_way(behind, copied);
-    world.start(KIND, copied, copy);
+    world.start_on(copied, copy);
     // The disk hangs from the moment at which the vote of the copy has elected a leader.
     let term = world[copied].server.raft().unwrap().term();
     while world[copied].server.raft().unwrap().term() == term {
@@ -124,13 +121,13 @@ fn a_folder_stays_a_copy_until_the_entries_that_it_lacked_are_on_its_disk() {
     }
     world.pass(100);
     assert!(!world[copied].held.is_empty());
-    let [copy, computer] = [copied, keeper].map(|id| world.crash(id));
+    let [copy, computer] = [copied, keeper].map(|id| world.kill(id));
     copy.state().fails = None;
     world.cuts.clear();
-    world.start(KIND, copied, copy);
+    world.start_on(copied, copy);
     world.pass(3_000);
     assert!(!grants_again(&mut world, &[copied, behind]));
-    world.start(KIND, keeper, computer);
+    world.start_on(keeper, computer);
     has_kept_the_lease(&mut world);
 }
 
@@ -139,7 +136,7 @@ fn a_copy_follows_no_leader_of_a_term_that_is_over() {
     let mut world = World::running(KIND);
     let former = world.leader();
     // The leader is suspended before it reads the acknowledgements of an entry. So it leads again for a moment when it goes on.
-    let client = world.client(7_000 + u16::from(former));
+    let client = world.client(former);
     client.put(&open_and_acquire(1)[0]);
     while world.turn(former) {}
     let written = world[former].server.raft().unwrap().log().last().index;
@@ -151,10 +148,10 @@ fn a_copy_follows_no_leader_of_a_term_that_is_over() {
     let leads = |id| world[id].server.raft().unwrap().leads();
     let (copied, copy) = copies.into_iter().find(|it| leads(it.0)).unwrap();
     assert!(world.grants(copied, 7, 2));
-    world.crash(copied);
+    world.kill(copied);
     world.cuts.retain(|it| it.0 != copied && it.1 != copied);
     world.suspended = None;
-    world.start(KIND, copied, copy);
+    world.start_on(copied, copy);
     for _ in 0..30 {
         assert!(!grants_again(&mut world, &[former]));
     }
@@ -163,52 +160,29 @@ fn a_copy_follows_no_leader_of_a_term_that_is_over() {
     has_kept_the_lease(&mut world);
 }
 
-/// The file of a node of a group with three founders that is to have so many voters.
-fn file(id: u8, voters: u8) -> String {
-    let founders = if id > 3 { 0 } else { 3 };
-    raft_file(id, founders) + &format!("[consensus_group]\nreplication_factor = {voters}\n")
-}
-
-fn start(world: &mut World, (id, voters): (u8, u8), computer: Computer) {
-    let config = raft_config(&file(id, voters));
-    let builder = Builder::raft(config, Settings::default(), lease::table());
-    world.add(id, builder.open_on(&computer, world.now()).unwrap(), computer);
-}
-
-fn founded(voters: u8) -> World {
-    let mut world = World::new(Elsewhere::Refuses);
-    (1..=3).for_each(|id| start(&mut world, (id, voters), Computer::new(id)));
-    world.pass(3_000);
-    world
+/// Three founders of a group that is to have so many voters.
+fn with_voters(voters: usize) -> Plan {
+    Plan::of(KIND).with(move |it| it.replication_factor(voters))
 }
 
 fn ask_leader(world: &mut World, ask: Ask<(), ()>) -> ReplyBody<(), ()> {
-    let client = world.client(7_000 + u16::from(world.leader()));
-    client.send(Kind::Request, GROUP, &Request { number: 1, ask });
+    let client = world.client(world.leader());
+    client.send(Frame::Request, GROUP, &Request { number: 1, ask });
     world.pass(500);
-    client.take::<Reply<(), ()>>(Kind::Reply, GROUP).body
+    client.take::<Reply<(), ()>>(Frame::Reply, GROUP).body
 }
 
-fn join(world: &mut World, id: u8, voters: u8) {
-    join_on(world, (id, voters), Computer::new(id), None);
+fn join(world: &mut World, id: u8) {
+    join_on(world, id, Computer::new(id), None);
 }
 
-fn join_on(
-    world: &mut World,
-    (id, voters): (u8, u8),
-    computer: Computer,
-    lost: Option<Incarnation>,
-) {
-    let config = raft_config(&file(id, voters));
-    let data = &config.node.data;
-    let folder = computer.data_folder(data, Identity { group: 1, node: id.into() }).unwrap();
-    let log = computer.open(&data.join("log")).unwrap();
-    let mut joining = Joining::open_on(&config, folder, |_| Ok(log)).unwrap().unwrap();
+fn join_on(world: &mut World, id: u8, computer: Computer, lost: Option<Incarnation>) {
+    let mut joining = joining(world, id, &computer);
     lost.into_iter().for_each(|it| joining.replace(it).unwrap());
     let mut request = joining.request(&["leader".to_owned()], Duration::from_secs(5));
     let Next::Ask { ask, .. } = request.next(Duration::ZERO) else { panic!("it asks nothing") };
     joining.settle(ask_leader(world, ask)).unwrap();
-    start(world, (id, voters), computer);
+    world.start_on(id, computer);
     world.pass(2_000);
 }
 
@@ -219,52 +193,52 @@ fn remove(world: &mut World, id: u8) {
 
 #[test]
 fn a_copy_from_before_two_members_joined_elects_no_leader_that_lacks_their_lease() {
-    let mut world = founded(5);
+    let mut world = World::running(with_voters(5));
     let copied = world.leader();
     let (behind, copy) = (beside(copied), world[copied].computer.copy());
-    [4, 5].into_iter().for_each(|id| join(&mut world, id, 5));
+    [4, 5].into_iter().for_each(|id| join(&mut world, id));
     behind.into_iter().for_each(|id| world.cut(id, [copied, 4, 5]));
     assert!(world.grants(copied, 7, 1));
-    let [_, fourth, fifth] = [copied, 4, 5].map(|id| world.crash(id));
+    let [_, fourth, fifth] = [copied, 4, 5].map(|id| world.kill(id));
     world.cuts.clear();
-    start(&mut world, (copied, 5), copy);
+    world.start_on(copied, copy);
     world.pass(3_000);
     assert!(!grants_again(&mut world, &[1, 2, 3]));
-    start(&mut world, (4, 5), fourth);
-    start(&mut world, (5, 5), fifth);
+    world.start_on(4, fourth);
+    world.start_on(5, fifth);
     has_kept_the_lease(&mut world);
     assert_eq!(world[copied].said(ACCEPTED), 1, "{:#?}", world[copied].log);
 }
 
 #[test]
 fn a_copy_from_before_a_member_took_the_place_of_another_elects_no_leader_that_lacks_its_lease() {
-    let mut world = founded(3);
+    let mut world = World::running(with_voters(3));
     let copied = world.leader();
     let ([behind, removed], copy) = (beside(copied), world[copied].computer.copy());
     // This member goes on running, and never learns of its removal.
     world.cut(removed, 1..=4);
-    join(&mut world, 4, 3);
+    join(&mut world, 4);
     remove(&mut world, removed);
     world.cut(behind, [copied, 4]);
     assert!(world.grants(copied, 7, 1));
-    let [_, fourth] = [copied, 4].map(|id| world.crash(id));
+    let [_, fourth] = [copied, 4].map(|id| world.kill(id));
     world.cuts.clear();
-    start(&mut world, (copied, 3), copy);
+    world.start_on(copied, copy);
     world.pass(3_000);
     assert!(!grants_again(&mut world, &[copied, behind]));
-    start(&mut world, (4, 3), fourth);
+    world.start_on(4, fourth);
     has_kept_the_lease(&mut world);
 }
 
 #[test]
 fn a_copy_does_not_wait_for_a_member_that_left_before_it_was_made() {
-    let mut world = founded(3);
+    let mut world = World::running(with_voters(3));
     let [copied, removed] = beside(world.leader());
-    join(&mut world, 4, 3);
+    join(&mut world, 4);
     remove(&mut world, removed);
-    world.crash(removed);
-    let copy = world.crash(copied).copy();
-    start(&mut world, (copied, 3), copy);
+    world.kill(removed);
+    let copy = world.kill(copied).copy();
+    world.start_on(copied, copy);
     world.pass(3_000);
     assert_eq!(world[copied].said(ACCEPTED), 1, "{:#?}", world[copied].log);
 }
@@ -278,8 +252,8 @@ fn after_refusing_a_blank_snapshot() -> (World, [u8; 3]) {
     let [copied, behind] = beside(keeper);
     world.cut(behind, [copied, keeper]);
     assert!(world.grants(keeper, 7, 1));
-    world.crash(copied);
-    world.start(KIND, copied, snapshots.remove(usize::from(copied - 1)));
+    world.kill(copied);
+    world.start_on(copied, snapshots.remove(usize::from(copied - 1)));
     world.pass(1_000);
     assert!(world[copied].failure().contains("older data"));
     world.cuts.clear();
@@ -291,13 +265,12 @@ fn a_snapshot_from_before_the_first_entry_stays_refused_after_a_restart() {
     let (mut world, [copied, keeper, behind]) = after_refusing_a_blank_snapshot();
     world.cut(keeper, [copied, behind]);
     for _ in 0..3 {
-        let computer = world.crash(copied);
-        world.start(KIND, copied, computer);
+        world.restart(copied);
         world.pass(5_000);
         assert!(!grants_again(&mut world, &[behind]));
         assert!(world[copied].failure().contains("older data"));
     }
-    world.crash(copied);
+    world.kill(copied);
     world.cuts.clear();
     has_kept_the_lease(&mut world);
 }
@@ -306,10 +279,10 @@ fn a_snapshot_from_before_the_first_entry_stays_refused_after_a_restart() {
 fn a_node_that_cannot_read_its_refusal_does_not_start() {
     let (mut world, [copied, keeper, behind]) = after_refusing_a_blank_snapshot();
     world.cut(keeper, [copied, behind]);
-    let computer = world.crash(copied);
+    let computer = world.kill(copied);
     for opens in 0.. {
         computer.state().unreadable = Some(("group", opens));
-        let error = files::open((KIND, copied), Settings::default(), &computer, world.now()).err();
+        let error = world.open(world.launch(copied)).err();
         if computer.state().unreadable.take().is_some() {
             assert!(opens > 0);
             break;
@@ -317,7 +290,7 @@ fn a_node_that_cannot_read_its_refusal_does_not_start() {
         let text = error.expect("the node has started without its file").to_string();
         assert!(text.contains("group") && text.contains("it is broken"), "{text}");
     }
-    world.start(KIND, copied, computer);
+    world.start_on(copied, computer);
     world.pass(5_000);
     assert!(world[copied].failure().contains("older data"));
 }
@@ -325,19 +298,18 @@ fn a_node_that_cannot_read_its_refusal_does_not_start() {
 #[test]
 fn a_refused_snapshot_without_entries_can_replace_its_node() {
     let (mut world, [copied, keeper, _]) = after_refusing_a_blank_snapshot();
-    let computer = world.crash(copied);
+    let computer = world.kill(copied);
     world.pass(3_000);
     let lost = latest_incarnation(&world, copied);
-    join_on(&mut world, (copied, 3), computer, lost);
+    join_on(&mut world, copied, computer, lost);
     world.pass(3_000);
-    world.crash(keeper);
+    world.kill(keeper);
     has_kept_the_lease(&mut world);
 }
 
 /// A founder is retired while another one is cut off, and the leader grants lease 7. The snapshot is from before the first entry.
 fn after_retiring(retire: fn(&mut World, u8)) -> (World, [u8; 3], Computer) {
-    let mut world = World::new(Elsewhere::Refuses);
-    (1..=3).for_each(|id| start(&mut world, (id, 3), Computer::new(id)));
+    let mut world = World::of(with_voters(3), 1..=3, Elsewhere::Refuses);
     let mut snapshots = Vec::from([1, 2, 3].map(|id| world[id].computer.volume_snapshot()));
     world.pass(3_000);
     let keeper = world.leader();
@@ -351,13 +323,13 @@ fn after_retiring(retire: fn(&mut World, u8)) -> (World, [u8; 3], Computer) {
 /// That snapshot is refused, and starts again.
 fn restart_a_blank_snapshot_of_a_former_member(refusal: &str, retire: fn(&mut World, u8)) {
     let (mut world, [copied, keeper, behind], snapshot) = after_retiring(retire);
-    start(&mut world, (copied, 3), snapshot);
+    world.start_on(copied, snapshot);
     world.pass(1_000);
     assert!(world[copied].failure().contains(refusal), "{}", world[copied].failure());
-    let computer = world.crash(copied);
+    world.kill(copied);
     world.cuts.clear();
     [copied, behind].into_iter().for_each(|id| world.cut(id, [keeper, 4, 5]));
-    start(&mut world, (copied, 3), computer);
+    world.start(copied);
     world.pass(5_000);
     assert!(world.has_lease_at(keeper, GROUP, 7));
     assert!(!grants_again(&mut world, &[behind]), "lease 7 has two holders");
@@ -369,26 +341,22 @@ fn a_blank_snapshot_of_a_removed_founder_stays_refused_after_a_restart() {
 }
 
 fn remove_founder(world: &mut World, id: u8) {
-    join(world, 4, 3);
+    join(world, 4);
     remove(world, id);
-    world.crash(id);
+    world.kill(id);
 }
 
-fn joining(id: u8, computer: &Computer) -> Joining<crate::harness::computer::Watched> {
-    let config = raft_config(&file(id, 3));
-    let data = &config.node.data;
-    let folder = computer.data_folder(data, Identity { group: 1, node: id.into() }).unwrap();
-    let log = computer.open(&data.join("log")).unwrap();
-    Joining::open_on(&config, folder, |_| Ok(log)).unwrap().unwrap()
+fn joining(world: &World, id: u8, computer: &Computer) -> Joining<Watched> {
+    computer.joining(&world.config(id).into_raft())
 }
 
 #[test]
 fn a_replacement_of_a_lower_incarnation_lets_no_refused_snapshot_in() {
     let (mut world, [copied, keeper, behind]) = after_refusing_a_blank_snapshot();
     world.cut(keeper, [copied, behind]);
-    let computer = world.crash(copied);
-    let _ = joining(copied, &computer).replace(Incarnation::new(1));
-    world.start(KIND, copied, computer);
+    let computer = world.kill(copied);
+    let _ = joining(&world, copied, &computer).replace(Incarnation::new(1));
+    world.start_on(copied, computer);
     world.pass(5_000);
     assert!(!grants_again(&mut world, &[behind]), "lease 7 has two holders");
 }
@@ -408,12 +376,12 @@ fn after_a_grant_by_two_founders() -> (World, [u8; 2], Computer) {
 fn a_blank_snapshot_that_is_refused_late_ends() {
     let (mut world, [copied, keeper], blank) = after_a_grant_by_two_founders();
     world.pass(2_000);
-    world.crash(copied);
+    world.kill(copied);
     world.cut(keeper, [copied, 3]);
-    world.start(KIND, copied, blank);
+    world.start_on(copied, blank);
     // The snapshot stops asking after 3 s. The third founder still asks then, so there is no election.
     world.pass(2_500);
-    world.start(KIND, 3, Computer::new(3));
+    world.start_on(3, Computer::new(3));
     world.pass(1_000);
     world.cuts.remove(&(copied, keeper));
     world.pass(1_500);
@@ -429,9 +397,9 @@ fn replace_founder(world: &mut World, id: u8) {
     let lost = latest_incarnation(world, id);
     remove_founder(world, id);
     let computer = Computer::new(id);
-    joining(id, &computer).replace(lost.unwrap()).unwrap();
-    join_on(world, (id, 3), computer, None);
-    world.crash(id);
+    joining(world, id, &computer).replace(lost.unwrap()).unwrap();
+    join_on(world, id, computer, None);
+    world.kill(id);
 }
 
 fn latest_incarnation(world: &World, id: u8) -> Option<Incarnation> {
@@ -451,13 +419,13 @@ fn a_blank_snapshot_of_a_replaced_founder_stays_refused_after_a_restart() {
 #[test]
 fn a_refused_snapshot_of_a_removed_founder_can_join() {
     let (mut world, [copied, keeper, _], snapshot) = after_retiring(remove_founder);
-    start(&mut world, (copied, 3), snapshot);
+    world.start_on(copied, snapshot);
     world.pass(1_000);
     assert!(world[copied].failure().contains("--join"));
-    let computer = world.crash(copied);
+    let computer = world.kill(copied);
     world.cuts.clear();
     world.pass(3_000);
-    join_on(&mut world, (copied, 3), computer, None);
+    join_on(&mut world, copied, computer, None);
     assert!(world[copied].stopped.is_none());
     assert_eq!(
         world[copied].server.raft().unwrap().commit(),
@@ -470,9 +438,9 @@ fn a_founder_that_loses_power_during_the_founding_is_not_refused() {
     for (id, millis) in (1..=3).flat_map(|id| (0..400).step_by(19).map(move |it| (id, it))) {
         let mut world = World::of(KIND, 1..=3, Elsewhere::Refuses);
         world.pass(millis);
-        let computer = world.crash(id);
+        world.kill(id);
         world.pass(4_000);
-        world.start(KIND, id, computer);
+        world.start(id);
         world.pass(1_000);
         assert!(world[id].stopped.is_none(), "{id} at {millis}: {}", world[id].failure());
     }
@@ -482,14 +450,14 @@ fn a_founder_that_loses_power_during_the_founding_is_not_refused() {
 fn a_refused_snapshot_of_a_replaced_founder_can_replace_its_successor() {
     let (mut world, [copied, _, _], snapshot) = after_retiring(replace_founder);
     (1..=4).for_each(|from| world.cut_one_way(from, copied));
-    start(&mut world, (copied, 3), snapshot);
+    world.start_on(copied, snapshot);
     world.pass(1_000);
     assert!(world[copied].failure().contains("quorate replace"));
-    let computer = world.crash(copied);
+    let computer = world.kill(copied);
     world.cuts.clear();
     world.pass(3_000);
     let lost = latest_incarnation(&world, copied);
-    join_on(&mut world, (copied, 3), computer, lost);
+    join_on(&mut world, copied, computer, lost);
     assert!(world[copied].stopped.is_none());
     has_kept_the_lease(&mut world);
 }
@@ -509,7 +477,7 @@ fn refuse_a_blank_snapshot_second(retire: fn(&mut World, u8)) {
     world.cuts.retain(|it| it.0 != copied && it.1 != copied);
     world.cut(copied, [4]);
     world.suspended = Some(keeper);
-    start(&mut world, (copied, 3), snapshot);
+    world.start_on(copied, snapshot);
     world.pass(50);
     world.suspended = None;
     world.pass(5_000);
@@ -532,13 +500,13 @@ fn a_damaged_file_lets_no_refused_snapshot_in() {
     use quorate_host::disk::Disk as _;
     let (mut world, [copied, keeper, behind]) = after_refusing_a_blank_snapshot();
     world.cut(keeper, [copied, behind]);
-    let computer = world.crash(copied);
-    let disk = computer.open(&raft_config(&file(copied, 3)).node.data).unwrap();
+    let computer = world.kill(copied);
+    let disk = computer.open(FOLDER.as_ref()).unwrap();
     let (group, mut byte) = (disk.open("group").unwrap(), [0]);
     disk.read_at(&group, 40, &mut byte).unwrap();
     disk.write_at(&group, 40, &[byte[0] ^ 1]).unwrap();
     disk.sync(&group).unwrap();
-    if let Ok(opened) = files::open((KIND, copied), Settings::default(), &computer, world.now()) {
+    if let Ok(opened) = world.open(world.launch(copied)) {
         world.add(copied, opened, computer);
     }
     world.pass(5_000);
@@ -548,21 +516,21 @@ fn a_damaged_file_lets_no_refused_snapshot_in() {
 #[test]
 fn a_join_that_reaches_no_member_lets_no_refused_snapshot_found_a_group() {
     let (mut world, [copied, keeper], blank) = after_a_grant_by_two_founders();
-    world.crash(copied);
-    world.start(KIND, copied, blank);
+    world.kill(copied);
+    world.start_on(copied, blank);
     world.pass(1_000);
     assert!(world[copied].failure().contains("older data"));
     world.cut(keeper, [copied, 3]);
-    let computer = world.crash(copied);
+    let computer = world.kill(copied);
     let ask = || {
-        let mut request =
-            joining(copied, &computer).request(&["leader".to_owned()], Duration::from_secs(5));
+        let mut request = joining(&world, copied, &computer)
+            .request(&["leader".to_owned()], Duration::from_secs(5));
         let Next::Ask { ask, .. } = request.next(Duration::ZERO) else { panic!("it asks nothing") };
         format!("{ask:?}")
     };
     assert_eq!(ask(), ask(), "a repeated join names the same incarnation");
-    world.start(KIND, copied, computer);
-    world.start(KIND, 3, Computer::new(3));
+    world.start_on(copied, computer);
+    world.start_on(3, Computer::new(3));
     world.pass(6_000);
     let running = Vec::from_iter([copied, 3].into_iter().filter(|id| world[*id].stopped.is_none()));
     assert!(!grants_again(&mut world, &running), "lease 7 has two holders");

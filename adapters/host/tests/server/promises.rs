@@ -1,22 +1,21 @@
 //! A node says nothing while a record is written on which others would rely.
 
-use crate::harness::peers::{introduction, open_and_acquire, status};
-use crate::harness::{Computer, Elsewhere, End, GROUP, Of, World};
+use crate::connections::with_files;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::introduction::Answer;
 use quorate_host::wire::protocol::{Hello, MemberMessage};
+use quorate_kit::Kind::{Hybrid, Raft};
+use quorate_kit::simulated::peers::{introduction, open_and_acquire, status};
+use quorate_kit::simulated::{Computer, Elsewhere, End, GROUP, World};
 
 fn alone(files: usize) -> World {
-    let (mut world, computer) = (World::new(Elsewhere::Hangs), Computer::new(1));
-    computer.state().connections = files;
-    world.start(Of::Raft(3), 1, computer);
-    world
+    with_files(Raft, files, Elsewhere::Hangs)
 }
 
 /// Lets node 2 introduce itself. The record of that is not written until the test releases it.
 fn promise(world: &mut World) -> End {
     world[1].holds = |it| it.contains("/group");
-    let member = world.say(7_001, &introduction(Of::Raft(3), 2, 1));
+    let member = world.say(7_001, &introduction(Raft, 2, 1));
     assert_eq!(world[1].held.len(), 1);
     member
 }
@@ -35,7 +34,7 @@ fn flood(world: &mut World, client: &End) {
 #[test]
 fn answers_wait_for_the_record_however_long_it_takes() {
     let mut world = alone(100);
-    let client = world.client(7_001);
+    let client = world.client(1);
     let member = promise(&mut world);
     client.put(&status());
     let attempts = world.attempts.len();
@@ -77,21 +76,21 @@ fn a_record_that_panics_is_never_answered() {
 
 #[test]
 fn a_hybrid_node_signs_nothing_if_it_cannot_remove_the_mark_that_it_is_new() {
-    let mut world = World::of(Of::Hybrid, 1..=4, Elsewhere::Refuses);
+    let mut world = World::of(Hybrid, 1..=4, Elsewhere::Refuses);
     world[1].computer.state().fails = Some("/new");
     world.pass(3_000);
     assert!(world[1].failure().contains("cannot write new: it is broken"));
     // The others have no signature of it, or it could not begin with an empty disk.
-    world.start(Of::Hybrid, 1, Computer::new(1));
+    world.start_on(1, Computer::new(1));
     world.pass(3_000);
     assert_eq!(world[1].stopped, None);
 }
 
 #[test]
 fn the_record_of_what_followers_have_stored_delays_nothing() {
-    let mut world = World::running(Of::Raft(3));
+    let mut world = World::running(Raft);
     let leader = world.leader();
-    let client = world.client(7_000 + u16::from(leader));
+    let client = world.client(leader);
     world[leader].holds = |it| it.contains("/group");
     for number in 1..=4 {
         client.put(&open_and_acquire(number)[0]);
@@ -125,7 +124,7 @@ fn connections_keep_their_limit_meanwhile() {
 #[test]
 fn no_connection_is_left_behind_when_too_many_inputs_wait() {
     let mut world = alone(100);
-    let [observer, floods, leaves] = [(); 3].map(|()| world.client(7_001));
+    let [observer, floods, leaves] = [(); 3].map(|()| world.client(1));
     let _member = promise(&mut world);
     let newcomer = world.connect(7_001);
     flood(&mut world, &floods);
@@ -142,7 +141,7 @@ fn no_connection_is_left_behind_when_too_many_inputs_wait() {
 #[test]
 fn long_inputs_that_wait_count_with_their_length() {
     let mut world = alone(100);
-    let floods = world.say(7_001, &introduction(Of::Raft(3), 3, 1));
+    let floods = world.say(7_001, &introduction(Raft, 3, 1));
     let _member = promise(&mut world);
     let mut message = MemberMessage::<()>::empty();
     message.chunk = vec![0; 1 << 20];

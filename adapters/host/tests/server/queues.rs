@@ -1,8 +1,5 @@
 //! What waits for a slow disk or a slow peer has a limit.
 
-use crate::harness::peers::{client, introduction, member, open_and_acquire};
-use crate::harness::peers::{signed_request, signed_status};
-use crate::harness::{Elsewhere, GROUP, Of, World};
 use quorate::id::{Incarnation, Term};
 use quorate::membership::detector::Message::Ping;
 use quorate::raft::Message;
@@ -10,6 +7,11 @@ use quorate_host::group::council::{Asked, Packet};
 use quorate_host::service::lease::Query;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, MemberMessage, Request};
+use quorate_kit::Kind::{Council, Raft};
+use quorate_kit::simulated::peers::{
+    client, introduction, member, open_and_acquire, signed_request, signed_status,
+};
+use quorate_kit::simulated::{Elsewhere, GROUP, World};
 
 fn list() -> Query {
     Query::List { prefix: String::new() }
@@ -17,9 +19,9 @@ fn list() -> Query {
 
 #[test]
 fn a_node_whose_log_hangs_takes_no_more_messages_that_must_be_written() {
-    let mut world = World::running(Of::Raft(3));
-    (2..=3).for_each(|id| drop(world.crash(id)));
-    let end = world.say(7_001, &introduction(Of::Raft(3), 2, 1));
+    let mut world = World::running(Raft);
+    world.kill_each(2..=3);
+    let end = world.say(7_001, &introduction(Raft, 2, 1));
     world.pass(4_000);
     world[1].holds = |it| it.contains("/log/");
     let mut message = MemberMessage::<()>::empty();
@@ -34,15 +36,15 @@ fn a_node_whose_log_hangs_takes_no_more_messages_that_must_be_written() {
 
 #[test]
 fn a_member_of_a_council_whose_log_hangs_checks_nothing_until_it_goes_on() {
-    let mut world = World::running(Of::Council);
-    let sends = world.prove(Of::Council, client(11));
+    let mut world = World::running(Council);
+    let sends = world.prove(client(11));
     world[2].holds = |it| it.contains("/log/");
     let read = Asked::<(), _>::Read(list()).to_bytes().unwrap();
-    let asks = world.prove_to(Of::Council, 2, client(12));
+    let asks = world.prove_to(2, client(12));
     let is_unanswered = |sequence: &u64| {
-        sends.put(&signed_request(Of::Council, 11, *sequence, &read));
+        sends.put(&signed_request(Council, 11, *sequence, &read));
         world.pass(1);
-        asks.put(&signed_status(Of::Council, 12));
+        asks.put(&signed_status(Council, 12));
         world.settle();
         asks.count() == 0
     };
@@ -56,11 +58,11 @@ fn a_member_of_a_council_whose_log_hangs_checks_nothing_until_it_goes_on() {
 
 #[test]
 fn a_link_keeps_1024_frames_while_it_connects_and_4096_while_its_peer_does_not_read() {
-    let mut world = World::running(Of::Council);
+    let mut world = World::running(Council);
     world.elsewhere = Elsewhere::Answers;
-    (2..=4).for_each(|id| drop(world.crash(id)));
+    world.kill_each(2..=4);
     world.pass(100);
-    let (link, end) = (world.answer(7_002), world.prove(Of::Council, member(1)));
+    let (link, end) = (world.answer(7_002), world.prove(member(1)));
     let ping = Packet::Sign(Ping { incarnation: Incarnation::new(9), number: 1, doubts: None });
     let pings = frame::encode(Kind::Member, GROUP, &ping).unwrap().repeat(5_000);
     end.put(&pings);
@@ -78,9 +80,9 @@ fn a_link_keeps_1024_frames_while_it_connects_and_4096_while_its_peer_does_not_r
 
 #[test]
 fn a_client_with_a_key_that_does_not_read_gets_4096_replies() {
-    let mut world = World::running(Of::Council);
-    let end = world.prove(Of::Council, client(12));
-    let requests = Vec::from_iter((12..76).flat_map(|id| signed_status(Of::Council, id)));
+    let mut world = World::running(Council);
+    let end = world.prove(client(12));
+    let requests = Vec::from_iter((12..76).flat_map(|id| signed_status(Council, id)));
     end.allow(Some(0));
     for _ in 0..66 {
         end.put(&requests);
@@ -89,15 +91,15 @@ fn a_client_with_a_key_that_does_not_read_gets_4096_replies() {
     end.allow(None);
     world.settle();
     assert_eq!(end.count(), 4_096);
-    end.put(&signed_status(Of::Council, 12));
+    end.put(&signed_status(Council, 12));
     world.settle();
     assert_eq!(end.count(), 1);
 }
 
 #[test]
 fn no_request_is_read_while_16_mib_of_replies_wait() {
-    let mut world = World::running(Of::Raft(1));
-    let client = world.client(7_001);
+    let mut world = World::running(Raft.founders(1));
+    let client = world.client(1);
     (0..400).for_each(|it| client.put(&open_and_acquire(u64::MAX / 2 + it).concat()));
     world.settle();
     assert_eq!(client.count(), 800);

@@ -1,19 +1,19 @@
 //! Reads by the leader's lease. No time passes while members exchange messages, so the figures tell how a read was answered.
 
-use crate::harness::computer::keys;
-use crate::harness::files::{self, hybrid_file, raft_config, raft_file};
-use crate::harness::{Computer, Elsewhere, End, GROUP, Of, World};
+use crate::files::{self, hybrid_file};
 use quorate::id::NodeId;
 use quorate::lease::Name;
 use quorate_host::client::admin;
-use quorate_host::config::settings::Settings;
 use quorate_host::config::{GroupSetup, ServerConfig, hybrid};
-use quorate_host::server::Builder;
-use quorate_host::service::lease::{self, Answer, Query};
+use quorate_host::service::lease::{Answer, Query};
 use quorate_host::wire::frame::Kind;
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
 use quorate_host::wire::read_lease::marked;
-use std::path::Path;
+use quorate_kit::Kind::{Council, Hybrid, Raft};
+use quorate_kit::simulated::{
+    Computer, Elsewhere, End, GROUP, Launch, Parts as _, World, config_of,
+};
+use quorate_kit::{Plan, keys};
 use std::time::Duration;
 
 type Body = ReplyBody<(), Answer>;
@@ -24,35 +24,33 @@ type Own = (u64, Option<u32>);
 const ON: Own = (1_000, Some(100_000));
 const OFF: Own = (1_000, None);
 
-fn settings(drift: Option<u32>) -> Settings {
-    let mut it = Settings::default();
-    it.read_lease_drift_ppm = drift;
-    it
-}
-
-fn start(world: &mut World, id: u8, (timeout, drift): Own, computer: Computer) {
-    let mut config = raft_config(&raft_file(id, 3));
-    config.group.heartbeat_timeout_ms = Some(timeout);
-    let builder = Builder::raft(config, settings(drift), lease::table());
-    world.add(id, builder.open_on(&computer, world.now()).unwrap(), computer);
+fn plan(own: Own) -> Plan {
+    let (timeout, drift) = own;
+    Plan::of(Raft).with(move |group| {
+        let group = group.election_timeout(Duration::from_millis(timeout));
+        drift.into_iter().fold(group, GroupSetup::read_lease_drift_ppm)
+    })
 }
 
 fn restart(world: &mut World, id: u8, own: Own) {
-    let computer = world.crash(id);
-    start(world, id, own, computer);
+    world.kill(id);
+    world.start_with(id, config_of(plan(own), id));
+}
+
+/// Why node 1 does not start on this computer with a drift that no configuration has checked.
+fn refusal_of_drift(plan: impl Into<Plan>, computer: Computer) -> String {
+    let world = World::new(plan);
+    let mut launch = Launch { computer, ..world.launch(1) };
+    launch.config.settings().read_lease_drift_ppm = ON.1;
+    world.open(launch).unwrap_err().to_string()
 }
 
 /// Three nodes, their leader, and the two followers.
 fn three(own: Own) -> (World, u8, [u8; 2]) {
-    let mut world = World::new(Elsewhere::Refuses);
-    (1..=3).for_each(|id| start(&mut world, id, own, Computer::new(id)));
+    let mut world = World::of(plan(own), 1..=3, Elsewhere::Refuses);
     world.pass(8_000);
     let leader = world.leader();
     (world, leader, [leader % 3 + 1, (leader + 1) % 3 + 1])
-}
-
-fn client(world: &mut World, id: u8) -> End {
-    world.client(7_000 + u16::from(id))
 }
 
 /// Asks whether the lease with the number 7 is held.
@@ -70,7 +68,7 @@ fn reply(end: &End) -> Option<Body> {
 
 /// The reply to a read by lease, if it comes without any time passing.
 fn read(world: &mut World, id: u8) -> Option<Body> {
-    let end = client(world, id);
+    let end = world.client(id);
     send(&end, marked(1));
     world.settle();
     reply(&end)
@@ -78,7 +76,7 @@ fn read(world: &mut World, id: u8) -> Option<Body> {
 
 /// Whether the node answers a read by its lease.
 fn uses_lease(world: &mut World, id: u8) -> bool {
-    let end = client(world, id);
+    let end = world.client(id);
     let (before, body) = (world.figure(&end, "reads_by_lease"), read(world, id));
     let has = world.figure(&end, "reads_by_lease") > before;
     assert!(!has || matches!(body, Some(ReplyBody::Answer(_))), "{body:?}");
@@ -117,7 +115,7 @@ fn only_a_read_that_asks_for_it_is_answered_by_the_lease() {
     assert!(world.grants(leader, 7, 1));
     world.cut(leader, followers);
     assert!(matches!(read(&mut world, leader), Some(ReplyBody::Answer(Answer::Lease(Some(_))))));
-    let end = client(&mut world, leader);
+    let end = world.client(leader);
     send(&end, 1);
     world.pass(500);
     assert!(reply(&end).is_none(), "a linearizable read trusts no clock");
@@ -145,7 +143,7 @@ fn a_leader_that_is_cut_off_answers_until_its_lease_ends_and_never_beside_anothe
 #[test]
 fn a_leader_that_stood_still_does_not_answer_from_its_old_state() {
     let (mut world, old, followers) = three(ON);
-    let end = client(&mut world, old);
+    let end = world.client(old);
     world.cut(old, followers);
     world.suspended = Some(old);
     world.pass(5_000);
@@ -160,7 +158,7 @@ fn a_leader_that_stood_still_does_not_answer_from_its_old_state() {
 #[test]
 fn a_leader_whose_lease_has_ended_asks_a_quorum() {
     let (mut world, leader, _) = three((1_000, Some(500_000)));
-    let end = client(&mut world, leader);
+    let end = world.client(leader);
     world.jump(500);
     send(&end, marked(1));
     world.settle();
@@ -176,7 +174,7 @@ fn a_leader_does_not_answer_while_its_disk_lacks_a_committed_entry() {
     assert!(!world.grants(leader, 7, 1));
     let raft = world[leader].server.raft().unwrap();
     assert!(raft.commit() > raft.durable());
-    let end = client(&mut world, leader);
+    let end = world.client(leader);
     send(&end, marked(1));
     world.settle();
     assert!(reply(&end).is_none());
@@ -198,12 +196,12 @@ fn a_member_whose_promise_does_not_suffice_is_named_and_no_lease_is_used_while_i
         assert!(!uses_lease(&mut world, leader));
         assert!(matches!(read(&mut world, leader), Some(ReplyBody::Answer(_))));
         assert_eq!(world[leader].said(&format!("because node {odd} {lack}")), 1);
-        let computer = world.crash(odd);
+        world.kill(odd);
         world.pass(700);
         assert!(!uses_lease(&mut world, leader), "the lease may rest on its last message");
         world.pass(300);
         assert!(uses_lease(&mut world, leader));
-        start(&mut world, odd, ON, computer);
+        world.start(odd);
         world.pass(5_000);
         assert!(uses_lease(&mut world, leader));
     }
@@ -248,8 +246,7 @@ fn a_shorter_timeout_delays_elections_after_one_start_only() {
 
 #[test]
 fn a_node_says_nothing_until_it_has_stored_its_promise() {
-    let mut world = World::new(Elsewhere::Refuses);
-    start(&mut world, 1, ON, Computer::new(1));
+    let mut world = World::of(plan(ON), [1], Elsewhere::Refuses);
     world[1].holds = |it| it.contains("/promised/");
     world.pass(1_000);
     assert!(world.attempts.is_empty());
@@ -261,7 +258,7 @@ fn a_node_says_nothing_until_it_has_stored_its_promise() {
 #[test]
 fn a_leader_that_has_asked_another_to_campaign_uses_no_lease() {
     let (mut world, old, followers) = three(ON);
-    let end = client(&mut world, old);
+    let end = world.client(old);
     end.send(Kind::Request, GROUP, &Request::<(), ()> { number: 1, ask: Ask::Members });
     world.settle();
     let members = admin::members_in(end.take::<Reply<(), ()>>(Kind::Reply, GROUP).body).unwrap();
@@ -281,7 +278,7 @@ fn a_leader_that_has_asked_another_to_campaign_uses_no_lease() {
 #[test]
 fn the_lease_follows_a_change_of_members() {
     let (mut world, leader, [gone, stays]) = three(ON);
-    let (end, node) = (client(&mut world, leader), NodeId::new(gone.into()));
+    let (end, node) = (world.client(leader), NodeId::new(gone.into()));
     end.send(Kind::Request, GROUP, &Request::<(), ()> { number: 1, ask: Ask::Leave { node } });
     // Only the node that leaves answers. It is no voter any more, so its answers renew no lease.
     world.suspended = Some(stays);
@@ -298,13 +295,12 @@ fn the_lease_follows_a_change_of_members() {
 
 #[test]
 fn other_kinds_of_node_refuse_the_setting() {
-    for kind in [Of::Hybrid, Of::Council] {
-        let now = World::new(Elsewhere::Refuses).now();
-        let error = files::open((kind, 1), settings(ON.1), &Computer::new(1), now).unwrap_err();
-        assert!(error.to_string().contains("remove `read_lease_drift_ppm`"), "{error}");
+    for kind in [Hybrid, Council] {
+        let error = refusal_of_drift(kind, Computer::new(1));
+        assert!(error.contains("remove `read_lease_drift_ppm`"), "{error}");
     }
     let file = hybrid_file(1, 4).replace("tolerates", "read_lease_drift_ppm = 1000\ntolerates");
-    let error = hybrid::Config::parse("node.toml", &file, Path::new("/memory")).unwrap_err();
+    let error = hybrid::Config::parse("node.toml", &file, files::folder()).unwrap_err();
     assert!(
         error.what.contains("remove `read_lease_drift_ppm`") && error.line == Some(6),
         "{error}"
@@ -339,17 +335,17 @@ fn a_file_and_a_setup_give_the_setting_and_refuse_a_drift_out_of_range() {
 
 #[test]
 fn a_node_whose_clock_stops_during_suspension_refuses_the_setting() {
-    let (computer, now) = (Computer::new(1), World::new(Elsewhere::Refuses).now());
+    let computer = Computer::new(1);
     computer.state().counts_sleep = false;
-    let error = files::open((Of::Raft(1), 1), settings(ON.1), &computer, now).unwrap_err();
-    assert!(error.to_string().contains("while the computer is suspended"), "{error}");
+    let error = refusal_of_drift(Raft.founders(1), computer);
+    assert!(error.contains("while the computer is suspended"), "{error}");
 }
 
 /// The only voter needs no message to elect itself, so it cannot abstain.
 #[test]
 fn a_leader_that_has_removed_itself_does_not_answer_beside_the_last_voter() {
     let (mut world, old, [gone, last]) = three(ON);
-    let end = client(&mut world, old);
+    let end = world.client(old);
     let leave = |id: u8| {
         let ask = Ask::Leave { node: NodeId::new(id.into()) };
         end.send(Kind::Request, GROUP, &Request::<(), ()> { number: 1, ask });

@@ -1,21 +1,20 @@
 //! One group of a cluster is restored or recovered, while the others serve.
 
-use crate::harness::peers::{acquire, open_and};
-use crate::harness::{Computer, Elsewhere, Of, Placed, World};
+use crate::placement::placed;
 use quorate::id::{GroupId, NodeId};
 use quorate::lease::Response;
 use quorate_host::__private::{CENSUS, Census, Condition, Exchange, Refounded, refound};
 use quorate_host::client::backup::Download;
 use quorate_host::client::session::Failure;
 use quorate_host::group::cluster::directory::{Command, DIRECTORY};
-use quorate_host::server::Builder;
-use quorate_host::service::{lease, rules::Policy};
+use quorate_host::service::rules::Policy;
 use quorate_host::storage::backup::Backup;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Reply, ReplyBody};
+use quorate_kit::simulated::peers::{acquire, open_and};
+use quorate_kit::simulated::{Computer, Elsewhere, World};
 use std::time::Duration;
 
-const FIVE: Of = Of::Placed(Placed::of(5));
 const ONE: GroupId = GroupId::new(1);
 
 /// The connections of a command that is killed after so many requests.
@@ -26,7 +25,7 @@ impl Exchange for Line<'_> {
         let silence = || Failure::Unknown { within: Duration::ZERO };
         self.1 = self.1.checked_sub(1).ok_or_else(silence)?;
         let id = self.0.live().into_iter().find(|it| to.ends_with(&format!(":700{it}")));
-        let end = self.0.client(7_000 + u16::from(id.ok_or_else(silence)?));
+        let end = self.0.client(id.ok_or_else(silence)?);
         end.put(&frame);
         self.0.pass(2);
         Ok(end.take::<Reply<(), ()>>(Kind::Reply, DIRECTORY).body)
@@ -73,14 +72,14 @@ fn holders(world: &World) -> Vec<u8> {
 
 /// A group with the leases 7 and 8, its nodes, and a backup that lacks the second lease.
 fn cluster() -> (World, Vec<u8>, Backup) {
-    with_group(World::running(FIVE))
+    with_group(World::running(placed(5)))
 }
 
 fn with_group(mut world: World) -> (World, Vec<u8>, Backup) {
     world.create(1, 1);
     grant(&mut world, 7).unwrap();
     let (all, mut download) = (holders(&world), Download::default());
-    let end = world.client(7_000 + u16::from(all[0]));
+    let end = world.client(all[0]);
     end.put(&download.request(ONE).unwrap());
     world.pass(100);
     let Reply { body, .. } = end.take(Kind::Reply, ONE);
@@ -91,9 +90,9 @@ fn with_group(mut world: World) -> (World, Vec<u8>, Backup) {
 #[test]
 fn a_group_is_recovered_only_if_it_is_lost_and_its_dead_nodes_can_leave_then() {
     let (mut world, all, mut backup) = cluster();
-    world.crash(all[1]);
+    world.kill(all[1]);
     assert!(run(&mut world, None, &all[1..]).unwrap_err().contains("has a quorum"));
-    world.crash(all[2]);
+    world.kill(all[2]);
     let advice = format!("--stopped {},{}", all[1], all[2]);
     assert!(run(&mut world, None, &all[2..]).unwrap_err().contains(&advice));
     assert!(run(&mut world, None, &all).unwrap_err().contains("still runs"));
@@ -118,7 +117,7 @@ fn a_group_is_recovered_only_if_it_is_lost_and_its_dead_nodes_can_leave_then() {
 #[test]
 fn clocks_that_are_set_forward_while_a_group_is_lost_end_no_lease() {
     let (mut world, all, _) = cluster();
-    all[1..].iter().for_each(|id| drop(world.crash(*id)));
+    all[1..].iter().for_each(|id| drop(world.kill(*id)));
     world.pass(2_000);
     world.set_forward += 7_200_000;
     world.pass(2_000);
@@ -131,13 +130,13 @@ fn clocks_that_are_set_forward_while_a_group_is_lost_end_no_lease() {
 fn a_former_majority_that_returns_grants_nothing() {
     let (mut world, all, backup) = cluster();
     let former = grant(&mut world, 9);
-    let lost = Vec::from_iter(all[1..].iter().map(|id| (*id, world.crash(*id))));
+    let lost = Vec::from_iter(all[1..].iter().map(|id| (*id, world.kill(*id))));
     let at = run(&mut world, Some(&backup), &all[1..]).unwrap().at;
     assert!(grant(&mut world, 7).is_none() && grant(&mut world, 8) > former);
-    lost.into_iter().for_each(|(id, computer)| world.start(FIVE, id, computer));
+    lost.into_iter().for_each(|(id, computer)| world.start_on(id, computer));
     world.settle();
     for (number, id) in (100..140).zip(all[1..].iter().cycle()) {
-        let end = world.client(7_000 + u16::from(*id));
+        let end = world.client(*id);
         end.put(&open_and(ONE, number, acquire(number)).concat());
         world.pass(50);
         while let Some(it) = end.frame() {
@@ -156,10 +155,10 @@ fn a_former_majority_that_returns_grants_nothing() {
 fn a_command_and_a_power_cut_at_any_moment_leave_one_whole_state() {
     for requests in 5..12 {
         let (mut world, all, backup) = cluster();
-        all[1..].iter().for_each(|id| drop(world.crash(*id)));
+        all[1..].iter().for_each(|id| drop(world.kill(*id)));
         world.pass(2_000);
         drop(run_for(&mut world, requests, Some(&backup), &all[1..]));
-        world.restart(FIVE, all[0]);
+        world.restart(all[0]);
         world.pass(2_000);
         let second = run(&mut world, None, &all[1..]);
         assert!(second.as_ref().err().is_none_or(|it| it.contains("has a quorum")), "{second:?}");
@@ -171,11 +170,9 @@ fn a_command_and_a_power_cut_at_any_moment_leave_one_whole_state() {
 
 #[test]
 fn a_node_that_keeps_the_rules_holds_it_back() {
-    let mut world = World::of(FIVE, 2..=5, Elsewhere::Refuses);
-    let (mut config, computer) = (Placed::of(5).config(1), Computer::new(1));
-    config.rules = Policy::Keep;
-    let opened = Builder::cluster(config, lease::table).open_on(&computer, world.now());
-    world.add(1, opened.unwrap(), computer);
+    let mut world = World::of(placed(5), 2..=5, Elsewhere::Refuses);
+    world.rules = Policy::Keep;
+    world.start(1);
     world.pass(3_000);
     assert!(run(&mut world, None, &[]).unwrap_err().contains("needs rules 7"));
 }
@@ -183,15 +180,14 @@ fn a_node_that_keeps_the_rules_holds_it_back() {
 /// The plan may choose one node after the other that has just died, as it may for a group that has begun anew.
 #[test]
 fn a_single_replica_gets_a_partner_after_two_that_never_answered() {
-    let kind = Of::Placed(Placed::of(3));
-    let mut world = World::running(kind);
+    let mut world = World::running(placed(3));
     world.direct(Command::SetReplicationFactor(1));
     world.create(1, 3);
-    (4..=5).for_each(|id| world.start(kind, id, Computer::new(id)));
-    world.serve(kind, 3_000);
-    world.crash(4);
+    (4..=5).for_each(|id| world.start_on(id, Computer::new(id)));
+    world.serve(3_000);
+    world.kill(4);
     world.pass(500);
-    world.crash(5);
+    world.kill(5);
     world.direct(Command::SetReplicationFactor(2));
     // The third partner is late, so the first two stay in the placement.
     world.cut(2, [3]);
@@ -206,7 +202,7 @@ fn a_single_replica_gets_a_partner_after_two_that_never_answered() {
 /// As [`cluster`], after all nodes of the group but the first have died.
 fn lost() -> (World, Vec<u8>, Backup) {
     let (mut world, all, backup) = cluster();
-    all[1..].iter().for_each(|id| drop(world.crash(*id)));
+    all[1..].iter().for_each(|id| drop(world.kill(*id)));
     world.pass(2_000);
     (world, all, backup)
 }
@@ -215,10 +211,10 @@ fn lost() -> (World, Vec<u8>, Backup) {
 fn the_founder_may_die_as_soon_as_the_command_has_returned() {
     let (mut world, all, _) = lost();
     world.delay_ms = 20;
-    world.restart(FIVE, all[0]);
+    world.restart(all[0]);
     world.pass(2_000);
     run(&mut world, None, &all[1..]).unwrap();
-    world.crash(all[0]);
+    world.kill(all[0]);
     world.pass(3_000);
     assert_eq!(grant(&mut world, 8), None);
 }
@@ -226,11 +222,11 @@ fn the_founder_may_die_as_soon_as_the_command_has_returned() {
 #[test]
 fn a_repeated_command_does_not_wait_for_a_replica_that_has_died_since() {
     let (mut world, all, _) = cluster();
-    let down = Vec::from_iter(all[1..].iter().map(|id| (*id, world.crash(*id))));
+    let down = Vec::from_iter(all[1..].iter().map(|id| (*id, world.kill(*id))));
     run(&mut world, None, &all[1..]).unwrap();
-    down.into_iter().for_each(|(id, computer)| world.start(FIVE, id, computer));
+    down.into_iter().for_each(|(id, computer)| world.start_on(id, computer));
     world.pass(3_000);
-    world.crash(holders(&world)[0]);
+    world.kill(holders(&world)[0]);
     assert!(run(&mut world, None, &[]).unwrap().state.is_none());
 }
 
@@ -239,7 +235,7 @@ fn a_founder_acknowledges_nothing_that_it_alone_has() {
     let (mut world, all, _) = lost();
     let has_begun = |it: &World| it[all[0]].said("begins anew") > 0;
     world.delay_ms = 20;
-    world.restart(FIVE, all[0]);
+    world.restart(all[0]);
     world.pass(2_000);
     assert!((5..20).any(|requests| {
         drop(run_for(&mut world, requests, None, &all[1..]));
@@ -269,10 +265,10 @@ fn a_founder_whose_clock_differs_from_all_that_run_is_refused() {
 
 #[test]
 fn clocks_that_are_set_forward_end_no_lease_of_a_group_without_survivors() {
-    let mut world = World::running(FIVE);
+    let mut world = World::running(placed(5));
     world.direct(Command::SetReplicationFactor(2));
     let (mut world, all, backup) = with_group(world);
-    all.iter().for_each(|id| drop(world.crash(*id)));
+    all.iter().for_each(|id| drop(world.kill(*id)));
     world.pass(2_000);
     world.set_forward += 7_200_000;
     world.pass(2_000);
@@ -287,12 +283,12 @@ fn a_group_is_lost_twice_and_all_nodes_lose_power() {
     let mut token = grant(&mut world, 9);
     for _ in 0..2 {
         let all = holders(&world);
-        let down = Vec::from_iter(all[..2].iter().map(|id| (*id, world.crash(*id))));
+        let down = Vec::from_iter(all[..2].iter().map(|id| (*id, world.kill(*id))));
         run(&mut world, Some(&backup), &all[..2]).unwrap();
         assert!(std::mem::replace(&mut token, grant(&mut world, 9)) < token);
-        world.live().into_iter().for_each(|id| world.restart(FIVE, id));
+        world.live().into_iter().for_each(|id| world.restart(id));
         for (id, computer) in down {
-            world.start(FIVE, id, if id == all[0] { computer.copy() } else { computer });
+            world.start_on(id, if id == all[0] { computer.copy() } else { computer });
         }
         world.pass(5_000);
         assert_eq!([7, 9].map(|it| grant(&mut world, it)), [None; 2]);
@@ -302,9 +298,9 @@ fn a_group_is_lost_twice_and_all_nodes_lose_power() {
 /// Without its former replica that node has left, and ends.
 #[test]
 fn the_command_does_not_wait_for_a_survivor_that_was_leaving() {
-    let (mut world, all, _) = with_group(World::running(Of::Placed(Placed::of(7))));
+    let (mut world, all, _) = with_group(World::running(placed(7)));
     world.dismiss(all[0]);
-    all[1..].iter().for_each(|id| drop(world.crash(*id)));
+    all[1..].iter().for_each(|id| drop(world.kill(*id)));
     world.pass(2_000);
     run_for(&mut world, 300, None, &all[1..]).unwrap();
     assert!(!world.live().contains(&all[0]));

@@ -1,35 +1,29 @@
 //! A group whose members are far apart.
 
-use crate::harness::files::{raft_config, raft_file};
-use crate::harness::peers::acquire;
-use crate::harness::{Computer, Elsewhere, GROUP, World};
+use crate::files::{hybrid_file, parse_hybrid};
 use quorate::id::ClientId;
 use quorate::lease::Response;
 use quorate::replica;
-use quorate_host::config::settings::Settings;
-use quorate_host::server::Builder;
-use quorate_host::service::lease;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
+use quorate_kit::Kind::Raft;
+use quorate_kit::Plan;
+use quorate_kit::simulated::peers::acquire;
+use quorate_kit::simulated::{GROUP, World};
+use std::time::Duration;
 
 const CLIENTS: u64 = 4_096;
 
 #[test]
 fn with_a_round_trip_of_100_ms_4096_clients_commit_15000_commands_a_second() {
-    let mut world = World::new(Elsewhere::Refuses);
+    // The preset for a WAN has this timeout.
+    let mut world =
+        World::new(Plan::of(Raft).with(|it| it.election_timeout(Duration::from_secs(1))));
     world.delay_ms = 50;
-    for id in 1..=3 {
-        let (config, computer) = (
-            raft_config(&(raft_file(id, 3) + "[consensus_group]\npreset = 'wan'")),
-            Computer::new(id),
-        );
-        let opened = Builder::raft(config, Settings::default(), lease::table())
-            .open_on(&computer, world.now());
-        world.add(id, opened.unwrap(), computer);
-    }
+    world.start_founders();
     world.pass(8_000);
     // The clients are beside the leader. Each sends its next command when it has the answer to the last one.
-    let ends = Vec::from_iter((0..16).map(|_| world.client(7_000 + u16::from(world.leader()))));
+    let ends = Vec::from_iter((0..16).map(|_| world.client(world.leader())));
     let send = |number: u64| {
         let (client, sequence) = (ClientId::new(1 + number % CLIENTS), number / CLIENTS);
         let request = match sequence {
@@ -60,7 +54,6 @@ fn with_a_round_trip_of_100_ms_4096_clients_commit_15000_commands_a_second() {
 
 #[test]
 fn the_preset_for_a_wan_gives_the_council_more_time() {
-    use crate::harness::files::{hybrid_file, parse_hybrid};
     let timeouts = ["preset = 'lan'", "preset = 'wan'", "preset = 'wan'\nrequest_timeout_ms = 700"]
         .map(|it| {
             let file = hybrid_file(1, 4).replace("tolerates", &format!("{it}\ntolerates"));

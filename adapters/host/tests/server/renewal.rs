@@ -7,56 +7,65 @@ mod operator;
 mod proofs;
 mod stops;
 
-use crate::application::Board;
-use crate::harness::computer::keys;
-use crate::harness::files::{cluster_config, hybrid_file, parse_hybrid};
-use crate::harness::{Computer, Elsewhere, End, GROUP, World};
 use quorate::client::broadcast::{Kind as Asking, Outcome};
 use quorate::group::{Decree, OPERATOR};
 use quorate::id::{ClientId, NodeId, Slot};
 use quorate::time::Span;
 use quorate_host::client::members::{KnownMembers, MemberChange, NewMember, Step};
 use quorate_host::client::signed::{Call, Caller};
-use quorate_host::config::settings::Settings;
 use quorate_host::config::{ServerConfig, council, hybrid};
 use quorate_host::group::council::{Answered, Asked};
 use quorate_host::group::hybrid::{Decided, Epoch, Generation, Present, Rules};
-use quorate_host::server::{Builder, Input};
+use quorate_host::server::Input;
 use quorate_host::service::application::{Command, Hosted, Response};
 use quorate_host::wire::diagnostics::{GENERATION, named_in, request_under};
 use quorate_host::wire::frame::{Kind, value_of};
 use quorate_host::wire::protocol::{Hello, Reply};
+use quorate_kit::Kind::{Cluster, Hybrid};
+use quorate_kit::keys;
+use quorate_kit::shop::{Command as Order, Shop};
+use quorate_kit::simulated::{
+    End, GROUP, Launch, Listed, Parts as _, World, config_listing, config_of, programs,
+};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(crate) type State = Hosted<Board>;
+type State = Hosted<Shop>;
 
 /// The four founders, and this node.
 fn config(id: u8) -> hybrid::Config {
-    let own = format!(
-        "[[member]]\nid = {id}\naddress = '127.0.0.1:700{id}'\ncouncil = '127.0.0.1:710{id}'\nkey = '{}'\n",
-        keys(id).public()
-    );
-    parse_hybrid(&(hybrid_file(id, 4) + if id > 4 { &own } else { "" }))
+    config_of(Hybrid, id).into_hybrid()
 }
 
-fn of(id: u8) -> ServerConfig {
-    ServerConfig::Hybrid(Box::new(config(id)), Settings::default())
+/// The configuration of one of these members.
+fn listing(id: u8, members: &[Listed]) -> ServerConfig {
+    config_listing(&Hybrid.into(), id, members)
 }
 
-/// A node that is no founder asks the one before it.
-fn start(world: &mut World, id: u8, computer: Computer) {
-    let builder = Builder::<State, _>::application(of(id));
-    let builder =
-        if id > 4 { builder.joining(&format!("127.0.0.1:700{}", id - 1)) } else { builder };
-    world.add(id, builder.open_on(&computer, world.now()).unwrap(), computer);
+/// The nodes from 1 to `last`, of which those in `wrong` have other keys than their own.
+fn with_wrong_keys(last: u8, wrong: RangeInclusive<u8>) -> Vec<Listed> {
+    let key = |id| if wrong.contains(&id) { id + 100 } else { id };
+    (1..=last).map(|id| Listed { key: key(id), ..Listed::of(id) }).collect()
+}
+
+/// No node runs yet.
+fn empty() -> World {
+    World::new(Hybrid).with_program(programs::shop)
 }
 
 fn founded() -> World {
-    let mut world = World::new(Elsewhere::Refuses);
-    (1..=4).for_each(|id| start(&mut world, id, Computer::new(id)));
-    world.pass(3_000);
-    world
+    empty().founded()
+}
+
+/// Starts a node that is no founder, and that asks this node.
+fn start_through(world: &mut World, id: u8, through: u8) {
+    world.start_as(Launch { through: Some(through), ..world.launch(id) });
+}
+
+/// Starts a node that is no founder, and that asks the node before it.
+fn start(world: &mut World, id: u8) {
+    start_through(world, id, id - 1);
 }
 
 fn port(address: &str) -> u16 {
@@ -72,6 +81,13 @@ fn ask(world: &mut World, address: &str, number: u64) -> Option<String> {
     end.put(&request_under(number, GROUP).unwrap());
     world.settle();
     named_in(value_of::<Reply<(), ()>>(&end.frame()?, Kind::Reply, GROUP).unwrap().body)
+}
+
+/// The proof of a node's generation, and of the earlier ones.
+fn proof_at(world: &mut World, id: u8) -> Vec<u8> {
+    let text = ask(world, &format!(":70{id:02}"), GENERATION - 1).unwrap();
+    let byte = |at| u8::from_str_radix(&text[at..at + 2], 16).unwrap();
+    (0..text.len()).step_by(2).map(byte).collect()
 }
 
 fn generation(world: &mut World, id: u8) -> Option<u32> {
@@ -171,19 +187,21 @@ impl Client {
     }
 }
 
-fn addition(amount: u32) -> Vec<u8> {
-    Asked::<_, ()>::Command(Decree::Critical(Command::<Board>::Own(amount))).to_bytes().unwrap()
+fn addition(amount: i64) -> Vec<u8> {
+    Asked::<_, ()>::Command(Decree::Critical(Command::<Shop>::Own(Order::Deliver(amount))))
+        .to_bytes()
+        .unwrap()
 }
 
-fn sum_in(answer: &[u8]) -> u32 {
-    match Answered::<Decided<Response<Board>>, Epoch>::from_bytes(answer) {
+fn sum_in(answer: &[u8]) -> i64 {
+    match Answered::<Decided<Response<Shop>>, Epoch>::from_bytes(answer) {
         Some(Answered::Done(Decided::Done(response))) => response.own().unwrap(),
         _ => panic!("{answer:?}"),
     }
 }
 
 /// Sends a critical command, and returns the sum.
-fn add(world: &mut World, amount: u32) -> u32 {
+fn add(world: &mut World, amount: i64) -> i64 {
     let council = present(world).config().council.clone();
     let mut client = Client::new(world, &council, ClientId::new(11), 11);
     client.begin(world, &addition(amount));
@@ -232,11 +250,11 @@ fn change(world: &mut World, mut change: MemberChange) -> Result<(), String> {
 }
 
 fn adding(id: u8) -> MemberChange {
-    MemberChange::add(NewMember::of(&of(id)).unwrap())
+    MemberChange::add(NewMember::of(&config_of(Hybrid, id)).unwrap())
 }
 
 fn join(world: &mut World, id: u8) {
-    start(world, id, Computer::new(id));
+    start(world, id);
     change(world, adding(id)).unwrap();
 }
 
@@ -252,7 +270,7 @@ fn ids(world: &mut World) -> Vec<(u64, u8)> {
 fn a_node_that_no_file_lists_joins_and_a_founder_leaves_while_all_run() {
     let mut world = founded();
     assert_eq!(add(&mut world, 1), 1);
-    start(&mut world, 5, Computer::new(5));
+    start(&mut world, 5);
     world.pass(1_000);
     assert_eq!(generation(&mut world, 5), None, "only the operator adds a node");
     change(&mut world, adding(5)).unwrap();
@@ -262,9 +280,9 @@ fn a_node_that_no_file_lists_joins_and_a_founder_leaves_while_all_run() {
     assert_eq!(ids(&mut world), [(1, 0), (3, 2), (4, 3), (5, 4)]);
 
     // Every quorum needs node 5 now, also after its restart.
-    (2..=3).for_each(|id| drop(world.crash(id)));
-    let computer = world.crash(5);
-    start(&mut world, 5, computer);
+    world.kill_each(2..=3);
+    world.kill(5);
+    start(&mut world, 5);
     world.pass(2_000);
     assert_eq!(add(&mut world, 100), 111);
 }
@@ -274,10 +292,7 @@ fn a_newcomer_that_reaches_one_follower_learns_that_it_was_added() {
     let mut world = founded();
     let follower = world.leader() % 4 + 1;
     world.cut(5, (1..=4).filter(|it| *it != follower));
-    let builder =
-        Builder::<State, _>::application(of(5)).joining(&format!("127.0.0.1:700{follower}"));
-    let computer = Computer::new(5);
-    world.add(5, builder.open_on(&computer, world.now()).unwrap(), computer);
+    start_through(&mut world, 5, follower);
     world.pass(1_000);
     assert!(world[5].server.raft().is_none());
     change(&mut world, adding(5)).unwrap();
@@ -292,20 +307,20 @@ fn a_newcomer_that_reaches_one_follower_learns_that_it_was_added() {
 fn nodes_that_trust_only_the_founders_follow_until_all_other_founders_are_replaced() {
     let mut world = founded();
     assert_eq!(add(&mut world, 1), 1);
-    let away = world.crash(1);
+    world.kill(1);
     for (new, old) in [(5, 2), (6, 3), (7, 4)] {
         join(&mut world, new);
         remove(&mut world, old).unwrap();
     }
     // Of those that sign this generation, none is in the file of node 1 or 8.
     join(&mut world, 8);
-    (2..=3).for_each(|id| drop(world.crash(id)));
+    world.kill_each(2..=3);
     assert_eq!(ids(&mut world), [(1, 0), (5, 4), (6, 5), (7, 6), (8, 7)]);
 
-    start(&mut world, 1, away);
+    world.start(1);
     world.pass(30_000);
     assert_eq!(generation(&mut world, 1), Some(7));
-    world.crash(5);
+    world.kill(5);
     world.pass(2_000);
     assert_eq!(add(&mut world, 10), 11);
 }
@@ -314,22 +329,14 @@ fn nodes_that_trust_only_the_founders_follow_until_all_other_founders_are_replac
 fn no_proof_is_believed_that_is_changed_or_of_members_with_other_keys() {
     let mut world = founded();
     change(&mut world, adding(5)).unwrap();
-    let text = ask(&mut world, ":7001", GENERATION - 1).unwrap();
-    let byte = |at| u8::from_str_radix(&text[at..at + 2], 16).unwrap();
-    let mut bytes = Vec::from_iter((0..text.len()).step_by(2).map(byte));
+    let mut bytes = proof_at(&mut world, 1);
     let is_proved = |bytes: &[u8], config: &hybrid::Config| {
         postcard::from_bytes::<Generation>(bytes).unwrap().is_proved::<State>(config)
     };
     assert!(is_proved(&bytes, &config(1)));
 
     // This file has the key of only one signer.
-    let other = |file: String, id| {
-        file.replace(&keys(id).public().to_string(), &keys(id + 100).public().to_string())
-    };
-    assert!(!is_proved(
-        &bytes,
-        &parse_hybrid(&[2, 3, 4].into_iter().fold(hybrid_file(1, 4), other))
-    ));
+    assert!(!is_proved(&bytes, &listing(1, &with_wrong_keys(4, 2..=4)).into_hybrid()));
 
     let place = bytes.windows(32).position(|it| it == keys(5).public().bytes()).unwrap();
     bytes[place..place + 32].copy_from_slice(keys(9).public().bytes());
@@ -477,8 +484,8 @@ fn a_change_that_would_harm_the_group_is_refused_with_the_reason() {
 
 #[test]
 fn a_group_whose_rules_are_held_back_says_so() {
-    let mut world = World::new(Elsewhere::Refuses);
-    (1..=3).for_each(|id| start(&mut world, id, Computer::new(id)));
+    let mut world = empty();
+    world.start_each(1..=3);
     let said = change(&mut world, adding(5)).unwrap_err();
     assert!(said.contains("has rules 1, and this change needs rules 4"), "{said}");
 }
@@ -504,9 +511,6 @@ fn a_node_that_recovers_itself_stops_when_it_is_asked_to_or_fails() {
 
 #[test]
 fn only_a_hybrid_node_joins_while_it_runs() {
-    let builder = Builder::<State, _>::application(ServerConfig::Cluster(cluster_config(1, 3)));
-    let opened = builder
-        .joining("127.0.0.1:7002")
-        .open_on(&Computer::new(1), World::new(Elsewhere::Refuses).now());
+    let opened = programs::shop(Launch { through: Some(2), ..World::new(Cluster).launch(1) });
     assert!(opened.unwrap_err().to_string().contains("leave out `joining`"));
 }

@@ -1,12 +1,14 @@
 //! Both kinds of cluster name their sick groups, count what a single node counts, and are quiet while they are well.
 
-use crate::harness::{Of, Placed, World};
-use crate::hybrid_cluster::rig::{ANN, Rig, group};
+use crate::hybrid_cluster::with_groups;
+use crate::placement::placed;
 use quorate_host::__private::{CENSUS, Census, Condition};
 use quorate_host::wire::diagnostics::{FIGURES, READY};
+use quorate_kit::simulated::hybrid_cluster::group;
+use quorate_kit::simulated::{ANN, World};
 
 fn plain(groups: u64) -> World {
-    let mut world = World::running(Of::Placed(Placed::of(7)));
+    let mut world = World::running(placed(7));
     world.create(1, groups);
     world
 }
@@ -16,9 +18,10 @@ fn census(world: &mut World) -> Census {
 }
 
 fn both() -> [World; 2] {
-    let (mut plain, mut rig) = (plain(6), Rig::with_groups(7, 4, 6));
-    assert!(plain.acquire_in(1, 7).is_some() && rig.acquires(ANN, 1));
-    [plain, rig.world]
+    let mut plain = plain(6);
+    let mut hybrid = with_groups(7, 4, 6);
+    assert!(plain.acquire_in(1, 7).is_some() && hybrid.acquires(ANN, 1));
+    [plain, hybrid]
 }
 
 #[test]
@@ -79,7 +82,7 @@ fn a_cluster_that_is_well_says_nothing_and_its_groups_stay_idle_while_it_is_watc
 fn the_figures_of_a_node_do_not_grow_with_its_groups_even_if_they_are_sick() {
     let lines = [20, 100].map(|groups| {
         let mut world = plain(groups);
-        (2..=7).for_each(|id| drop(world.crash(id)));
+        world.kill_each(2..=7);
         world.pass(8_000);
         assert_eq!(world.figure_of(1, "groups_without_quorum"), groups + 1);
         world.ask_node(1, FIGURES).unwrap().lines().count()
@@ -89,19 +92,15 @@ fn the_figures_of_a_node_do_not_grow_with_its_groups_even_if_they_are_sick() {
 
 #[test]
 fn a_hybrid_cluster_spreads_its_leaders_after_nodes_have_returned() {
-    let mut rig = Rig::with_groups(4, 4, 8);
+    let mut world = with_groups(4, 4, 8);
     for id in [4, 3] {
-        let computer = rig.world.crash(id);
-        rig.world.pass(3_000);
-        rig.start(id, computer);
-        rig.world.pass(1_000);
+        world.kill(id);
+        world.pass(3_000);
+        world.start(id);
+        world.pass(1_000);
     }
-    assert_eq!(rig.world.leads(3), 0);
-    assert_eq!(
-        rig.world.figure_of(1, "leader_changes"),
-        1,
-        "failures within ten seconds count once"
-    );
-    rig.world.pass(15_000);
-    assert_eq!([1, 2, 3, 4].map(|id| rig.world.leads(id)), [2; 4]);
+    assert_eq!(world.leads(3), 0);
+    assert_eq!(world.figure_of(1, "leader_changes"), 1, "failures within ten seconds count once");
+    world.pass(15_000);
+    assert_eq!([1, 2, 3, 4].map(|id| world.leads(id)), [2; 4]);
 }

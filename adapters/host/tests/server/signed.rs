@@ -1,24 +1,22 @@
 //! The port and the links of a council, and the quotas for the packets that wait to be checked.
 
-use crate::harness::computer::keys;
-use crate::harness::files::{CLIENTS, SHARED, council_config};
-use crate::harness::peers::{client, member, scope, signed_request, signed_status};
-use crate::harness::{Computer, Elsewhere, End, GROUP, Of, World};
+use crate::connections::with_files;
 use quorate::id::{Digest, Slot};
 use quorate_host::config::settings::Settings;
 use quorate_host::group::council::{Asked, Packet};
 use quorate_host::server::{Builder, Input};
 use quorate_host::service::lease::{Query, table};
 use quorate_host::signing::Hello;
-use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::frame::{self, Kind as Frame};
+use quorate_kit::Kind::{Council, Hybrid};
+use quorate_kit::simulated::peers::{client, member, scope, signed_request, signed_status};
+use quorate_kit::simulated::{CLIENTS, Computer, Elsewhere, End, GROUP, Parts as _, SHARED, World};
+use quorate_kit::{Kind, keys};
 
-const KIND: Of = Of::Council;
+const KIND: Kind = Council;
 
 fn alone(files: usize, elsewhere: Elsewhere) -> World {
-    let (mut world, computer) = (World::new(elsewhere), Computer::new(1));
-    computer.state().connections = files;
-    world.start(KIND, 1, computer);
-    world
+    with_files(KIND, files, elsewhere)
 }
 
 fn closed(all: &[End]) -> Vec<usize> {
@@ -27,17 +25,16 @@ fn closed(all: &[End]) -> Vec<usize> {
 
 /// A packet that is checked in a job of its own.
 pub(crate) fn large() -> Vec<u8> {
-    frame::encode(Kind::Member, GROUP, &Packet::NeedPayload(Digest::new([7; 32]))).unwrap()
+    frame::encode(Frame::Member, GROUP, &Packet::NeedPayload(Digest::new([7; 32]))).unwrap()
 }
 
 #[test]
 fn a_stranger_gets_a_new_nonce_and_two_seconds() {
     let mut world = alone(100, Elsewhere::Hangs);
     let [one, other] = [(); 2].map(|()| world.connect(7_001));
-    let computer = world.crash(1);
-    world.start(KIND, 1, computer);
+    world.restart(1);
     let later = world.connect(7_001);
-    let nonces = [&one, &other, &later].map(|it| it.take::<u64>(Kind::Hello, GROUP));
+    let nonces = [&one, &other, &later].map(|it| it.take::<u64>(Frame::Hello, GROUP));
     assert!(nonces[0] != nonces[1] && nonces[0] != nonces[2]);
     world.closes_after(&later, 2_000);
 }
@@ -46,7 +43,7 @@ fn a_stranger_gets_a_new_nonce_and_two_seconds() {
 fn the_oldest_stranger_makes_room() {
     for (files, most) in [(usize::MAX, 128), (32, 4)] {
         let mut world = alone(files, Elsewhere::Hangs);
-        let proved = world.prove(KIND, member(1));
+        let proved = world.prove(member(1));
         let all = Vec::from_iter((0..=most).map(|_| world.connect(7_001)));
         assert_eq!((closed(&all), proved.is_closed()), (vec![0], false));
     }
@@ -67,13 +64,11 @@ fn connections_that_are_closed_and_do_not_read_count_as_strangers() {
 
 #[test]
 fn a_member_has_one_connection_and_a_client_eight() {
-    for kind in [KIND, Of::Hybrid] {
+    for kind in [KIND, Hybrid] {
         let mut world = World::of(kind, [1], Elsewhere::Hangs);
-        assert_eq!(closed(&[1, 2, 1].map(|it| world.prove(kind, member(it)))), [0]);
+        assert_eq!(closed(&[1, 2, 1].map(|it| world.prove(member(it)))), [0]);
         assert_eq!(
-            closed(
-                &[11, 12, 12, 12, 12, 12, 12, 12, 12, 12].map(|it| world.prove(kind, client(it)))
-            ),
+            closed(&[11, 12, 12, 12, 12, 12, 12, 12, 12, 12].map(|it| world.prove(client(it)))),
             [1]
         );
     }
@@ -82,10 +77,10 @@ fn a_member_has_one_connection_and_a_client_eight() {
 #[test]
 fn of_too_many_clients_the_one_with_the_most_connections_loses_one() {
     let mut world = alone(16, Elsewhere::Hangs);
-    assert_eq!(closed(&[11, 12, 12, 13, 14].map(|it| world.prove(KIND, client(it)))), [1]);
+    assert_eq!(closed(&[11, 12, 12, 13, 14].map(|it| world.prove(client(it)))), [1]);
     let mut world = alone(usize::MAX, Elsewhere::Hangs);
     let ids = (0..=256_u16).map(|it| SHARED + (it % 64) as u8);
-    assert_eq!(closed(&Vec::from_iter(ids.map(|it| world.prove(KIND, client(it))))), [0]);
+    assert_eq!(closed(&Vec::from_iter(ids.map(|it| world.prove(client(it))))), [0]);
 }
 
 #[test]
@@ -97,9 +92,9 @@ fn a_wrong_proof_is_refused_and_explained_once_a_minute() {
         for (pause, lines) in [(0, 1), (59_999, 1), (1, 2)] {
             world.jump(pause);
             let end = world.connect(7_001);
-            let nonce = end.take(Kind::Hello, GROUP);
+            let nonce = end.take(Frame::Hello, GROUP);
             let hello = Hello::sign(&keys(key), scope(KIND), member(1), Slot::new(to), nonce);
-            end.send(Kind::Hello, GROUP, &hello);
+            end.send(Frame::Hello, GROUP, &hello);
             world.settle();
             assert_eq!((end.is_closed(), world[1].said(line)), (true, lines));
         }
@@ -109,10 +104,7 @@ fn a_wrong_proof_is_refused_and_explained_once_a_minute() {
 #[test]
 fn no_peer_passes_as_this_member_or_as_a_client_that_is_not_listed() {
     let mut world = alone(100, Elsewhere::Hangs);
-    assert_eq!(
-        closed(&[member(0), member(4), client(99)].map(|it| world.prove(KIND, it))),
-        [0, 1, 2]
-    );
+    assert_eq!(closed(&[member(0), member(4), client(99)].map(|it| world.prove(it))), [0, 1, 2]);
 }
 
 #[test]
@@ -128,7 +120,7 @@ fn a_peer_with_tls_is_logged_every_five_seconds() {
 #[test]
 fn up_to_64_clients_with_one_key_share_a_connection() {
     let mut world = World::running(KIND);
-    let [shared, foreign] = [(); 2].map(|()| world.prove(KIND, client(SHARED)));
+    let [shared, foreign] = [(); 2].map(|()| world.prove(client(SHARED)));
     foreign.put(&signed_status(KIND, *CLIENTS.start()));
     (SHARED..SHARED + 64).for_each(|id| shared.put(&signed_status(KIND, id)));
     world.settle();
@@ -140,9 +132,9 @@ fn up_to_64_clients_with_one_key_share_a_connection() {
 
 #[test]
 fn a_reply_goes_to_each_connection_of_its_client_which_has_two_seconds_to_read() {
-    for kind in [KIND, Of::Hybrid] {
+    for kind in [KIND, Hybrid] {
         let mut world = World::running(kind);
-        let [asks, slow, other] = [11, 11, 12].map(|it| world.prove(kind, client(it)));
+        let [asks, slow, other] = [11, 11, 12].map(|it| world.prove(client(it)));
         slow.allow(Some(0));
         asks.put(&signed_status(kind, 11));
         world.closes_after(&slow, 2_000);
@@ -153,7 +145,7 @@ fn a_reply_goes_to_each_connection_of_its_client_which_has_two_seconds_to_read()
 #[test]
 fn a_council_orders_a_request_and_tells_its_status() {
     let mut world = World::running(KIND);
-    let (end, (tell, told)) = (world.prove(KIND, client(11)), std::sync::mpsc::channel());
+    let (end, (tell, told)) = (world.prove(client(11)), std::sync::mpsc::channel());
     let read = Asked::<(), _>::Read(Query::List { prefix: String::new() });
     end.put(&signed_request(KIND, 11, 1, &read.to_bytes().unwrap()));
     world.pass(100);
@@ -165,8 +157,8 @@ fn a_council_orders_a_request_and_tells_its_status() {
 #[test]
 fn a_member_that_floods_is_paused_delays_no_other_and_is_read_again() {
     let mut world = World::running(KIND);
-    world.crash(4);
-    let (liar, asks) = (world.prove(KIND, member(3)), world.prove(KIND, client(11)));
+    world.kill(4);
+    let (liar, asks) = (world.prove(member(3)), world.prove(client(11)));
     world[1].holds = str::is_empty;
     liar.put(&large().repeat(20_000));
     world.settle();
@@ -177,7 +169,7 @@ fn a_member_that_floods_is_paused_delays_no_other_and_is_read_again() {
     assert!((512..3_000).contains(&read), "{read}");
 
     // A new connection does not get a new quota.
-    let again = world.prove(KIND, member(3));
+    let again = world.prove(member(3));
     again.put(&large().repeat(2_000));
     world.settle();
     assert!(again.unread() > 1_700 * large().len());
@@ -189,7 +181,7 @@ fn a_member_that_floods_is_paused_delays_no_other_and_is_read_again() {
 #[test]
 fn one_more_job_than_there_may_be_liars_checks_at_a_time() {
     let mut world = alone(100, Elsewhere::Hangs);
-    let all = [1, 2, 3].map(|it| world.prove(KIND, member(it)));
+    let all = [1, 2, 3].map(|it| world.prove(member(it)));
     world[1].holds = str::is_empty;
     all.iter().for_each(|it| it.put(&large().repeat(5)));
     world.settle();
@@ -199,7 +191,7 @@ fn one_more_job_than_there_may_be_liars_checks_at_a_time() {
 #[test]
 fn a_client_has_four_requests_waiting_and_is_then_paused_until_they_are_checked() {
     let mut world = World::running(KIND);
-    let (end, request) = (world.prove(KIND, client(11)), signed_status(KIND, 11));
+    let (end, request) = (world.prove(client(11)), signed_status(KIND, 11));
     world[1].holds = str::is_empty;
     end.put(&request.repeat(5));
     world.settle();
@@ -214,7 +206,7 @@ fn a_client_has_four_requests_waiting_and_is_then_paused_until_they_are_checked(
 #[test]
 fn a_job_that_checks_does_not_keep_a_member_running() {
     let mut world = alone(100, Elsewhere::Hangs);
-    let liar = world.prove(KIND, member(1));
+    let liar = world.prove(member(1));
     world[1].holds = str::is_empty;
     liar.put(&large());
     world.settle();
@@ -239,7 +231,7 @@ fn the_log_names_a_member_that_is_away_for_ten_seconds_and_says_when_it_is_back(
         world.pass(pause);
         assert_eq!(world[1].said("member 1 at 127.0.0.1:7002 cannot be reached"), lines);
     }
-    world.start(KIND, 2, Computer::new(2));
+    world.start_on(2, Computer::new(2));
     for (pause, lines) in [(1_999, 0), (1_101, 1), (3_000, 1)] {
         world.pass(pause);
         assert_eq!(world[1].said("member 1 at 127.0.0.1:7002 is connected again"), lines);
@@ -252,7 +244,7 @@ fn the_log_names_a_member_that_closes_three_connections_at_once() {
     world.settle();
     for (lasts, lines) in [(0, 0), (0, 0), (2_000, 0), (0, 0), (0, 0), (1_999, 1), (0, 1)] {
         let end = world.answer(7_002);
-        end.send(Kind::Hello, GROUP, &7_u64);
+        end.send(Frame::Hello, GROUP, &7_u64);
         world.pass(lasts);
         drop(end);
         world.pass(100);
@@ -262,12 +254,11 @@ fn the_log_names_a_member_that_closes_three_connections_at_once() {
 
 #[test]
 fn an_invalid_body_ends_the_connection_of_a_stranger_of_a_client_and_of_a_member() {
-    for (kind, port) in [(KIND, 7_001), (Of::Hybrid, 7_101)] {
+    for (kind, port) in [(KIND, 7_001), (Hybrid, 7_101)] {
         let mut world = World::of(kind, [1], Elsewhere::Hangs);
-        let all =
-            [world.connect(port), world.prove(kind, client(11)), world.prove(kind, member(1))];
+        let all = [world.connect(port), world.prove(client(11)), world.prove(member(1))];
         assert!(closed(&all).is_empty());
-        for (end, kind) in all.iter().zip([Kind::Hello, Kind::Request, Kind::Member]) {
+        for (end, kind) in all.iter().zip([Frame::Hello, Frame::Request, Frame::Member]) {
             end.send(kind, GROUP, &[200_u8; 3]);
         }
         world.settle();
@@ -277,15 +268,16 @@ fn an_invalid_body_ends_the_connection_of_a_stranger_of_a_client_and_of_a_member
 
 #[test]
 fn a_logger_gets_the_lines_about_a_primary_that_is_replaced() {
-    let (mut world, computer) = (World::of(KIND, [1, 3, 4], Elsewhere::Refuses), Computer::new(2));
+    let mut world = World::of(KIND, [1, 3, 4], Elsewhere::Refuses);
     let (tell, told) = std::sync::mpsc::channel();
-    let builder = Builder::council(council_config(2), Settings::default(), table());
-    let builder = builder.logging_to(Box::new(move |it| tell.send(it.to_owned()).unwrap()));
-    world.add(2, builder.open_on(&computer, world.now()).unwrap(), computer);
+    world.start_built(2, |config| {
+        let builder = Builder::council(config.into_council(), Settings::default(), table());
+        builder.logging_to(Box::new(move |it| tell.send(it.to_owned()).unwrap()))
+    });
     world.pass(1_000);
-    world.crash(1);
+    world.kill(1);
     let read = Asked::<(), _>::Read(Query::List { prefix: String::new() }).to_bytes().unwrap();
-    let ends = [2, 3, 4].map(|id| world.prove_to(KIND, id, client(11)));
+    let ends = [2, 3, 4].map(|id| world.prove_to(id, client(11)));
     ends.iter().for_each(|it| it.put(&signed_request(KIND, 11, 1, &read)));
     world.pass(3_000);
     assert!(told.try_iter().any(|it| it == "view 1 begins; member 1 proposes"));

@@ -1,70 +1,46 @@
 //! A slot of a Raft group gets its next owner while a member is down.
 
-use crate::harness::files::{raft_config, raft_file};
-use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
 use quorate::id::{ClientId, Incarnation, NodeId};
 use quorate::lease::Table;
 use quorate::limits::Limits;
 use quorate::membership::roster::MemberId;
 use quorate_host::client::admin::{self, AdminRequest, Next};
-use quorate_host::client::join::Joining;
 use quorate_host::client::session::Failure;
-use quorate_host::config::settings::Settings;
 use quorate_host::disk::Disk as _;
-use quorate_host::disk::folder::Identity;
-use quorate_host::server::Builder;
-use quorate_host::service::lease;
 use quorate_host::storage::platform::Platform as _;
-use quorate_host::wire::frame::{self, Kind};
-use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
+use quorate_host::wire::protocol::{Ask, ReplyBody};
+use quorate_kit::Kind::Raft;
+use quorate_kit::Plan;
+use quorate_kit::simulated::{Computer, FOLDER, GROUP, World, config_of, short_log};
 use std::time::Duration;
 
-fn ask_leader(world: &mut World, ask: Ask<(), ()>) -> ReplyBody<(), ()> {
-    let end = world.client(7_000 + u16::from(world.leader()));
-    end.send(Kind::Request, GROUP, &Request { number: 9, ask });
-    for _ in 0..500 {
-        world.pass(10);
-        if let Some(frame) = end.frame() {
-            return frame::value_of::<Reply<(), ()>>(&frame, Kind::Reply, GROUP).unwrap().body;
+/// Three founders, none of which runs yet. Only their configurations say that four nodes vote.
+fn unfounded() -> World {
+    let mut world = World::new(Plan::of(Raft).with(|it| it.replication_factor(4)));
+    world.adjust(|id, config| {
+        if id > 3 {
+            *config = config_of(Raft, id);
         }
-    }
-    panic!("no reply");
-}
-
-fn start(world: &mut World, id: u8, computer: Computer) {
-    let four_vote = "[consensus_group]\nreplication_factor = 4\n";
-    let file = if id > 3 { raft_file(id, 0) } else { raft_file(id, 3) + four_vote };
-    let builder = Builder::raft(raft_config(&file), Settings::default(), lease::table());
-    world.add(id, builder.open_on(&computer, world.now()).unwrap(), computer);
+    });
+    world
 }
 
 /// Returns the node's slot.
 fn join(world: &mut World, id: u8) -> u8 {
-    join_on(world, id, Computer::new(id))
+    world.join(id);
+    slot_of(world, id)
 }
 
 fn join_on(world: &mut World, id: u8, computer: Computer) -> u8 {
-    admit(world, id, &computer);
-    start(world, id, computer);
-    world.pass(3_000);
-    world[id].server.raft().unwrap().config().me.number()
+    world.admit(id, &computer);
+    world.start_on(id, computer);
+    slot_of(world, id)
 }
 
-fn admit(world: &mut World, id: u8, computer: &Computer) {
-    let config = raft_config(&raft_file(id, 0));
-    let identity = Identity { group: 1, node: id.into() };
-    let folder = computer.data_folder(&config.node.data, identity).unwrap();
-    let joining = Joining::open_on(&config, folder, |_| unreachable!()).unwrap().unwrap();
-    let leader = format!("127.0.0.1:700{}", world.leader());
-    let (mut request, began) = (joining.request(&[leader], Duration::from_secs(5)), world.millis());
-    let answer = loop {
-        match request.next(Duration::from_millis(world.millis() - began)) {
-            Next::Ask { ask, .. } => request.hear(Ok(ask_leader(world, ask))),
-            Next::Wait(_) => world.pass(50),
-            Next::Done(outcome) => break outcome.unwrap(),
-        }
-    };
-    joining.settle(answer).unwrap();
+/// Lets a node that has just started catch up.
+fn slot_of(world: &mut World, id: u8) -> u8 {
+    world.pass(3_000);
+    world[id].server.raft().unwrap().config().me.number()
 }
 
 /// The member crashes at each of several moments of the removal. Then it is started twice, and hears only the new owner.
@@ -72,16 +48,14 @@ fn admit(world: &mut World, id: u8, computer: &Computer) {
 fn a_member_that_was_down_follows_the_next_owner_of_a_slot() {
     let mut reused = 0;
     for after in [0, 50, 100, 200, 500, 2_000] {
-        let mut world = World::new(Elsewhere::Refuses);
-        (1..=3).for_each(|id| start(&mut world, id, Computer::new(id)));
-        world.pass(3_000);
+        let mut world = unfounded().founded();
         assert_eq!(join(&mut world, 4), 3);
         let away = (1..=3).find(|it| *it != world.leader()).unwrap();
-        ask_leader(&mut world, Ask::Leave { node: NodeId::new(4) });
+        world.ask_leader(Ask::Leave { node: NodeId::new(4) });
         world.pass(after);
-        let computer = world.crash(away);
+        let computer = world.kill(away);
         world.pass(3_000);
-        world.crash(4);
+        world.kill(4);
         reused += usize::from(join(&mut world, 5) == 3);
 
         // Only node 5 reaches a quorum.
@@ -91,10 +65,9 @@ fn a_member_that_was_down_follows_the_next_owner_of_a_slot() {
         assert_eq!(world.leader(), 5);
 
         world.cut(away, founders);
-        start(&mut world, away, computer);
+        world.start_on(away, computer);
         world.settle();
-        let computer = world.crash(away);
-        start(&mut world, away, computer);
+        world.restart(away);
         world.pass(5_000);
         let [back, leader] = [away, world.leader()].map(|id| world[id].server.raft().unwrap());
         assert_eq!((back.commit(), &world[away].stopped), (leader.commit(), &None), "{after} ms");
@@ -109,21 +82,21 @@ fn with_slots<const N: usize>(seed: u8) -> Computer {
 }
 
 fn remove(world: &mut World, id: u8) {
-    ask_leader(world, Ask::Leave { node: NodeId::new(id.into()) });
+    world.ask_leader(Ask::Leave { node: NodeId::new(id.into()) });
     world.pass(3_000);
 }
 
 fn lose_hints(computer: &Computer) {
-    let folder = computer.open(&raft_config(&raft_file(1, 0)).node.data).unwrap();
+    let folder = computer.open(FOLDER.as_ref()).unwrap();
     folder.remove("members").and_then(|()| folder.sync_folder()).unwrap();
 }
 
 /// A group with three slots and the lease 7 has removed founder 3, whose computer does not know that.
 fn without_third_founder() -> (World, Computer) {
-    let mut world = World::new(Elsewhere::Refuses);
-    (1..=3).for_each(|id| start(&mut world, id, with_slots::<3>(id)));
+    let mut world = unfounded();
+    (1..=3).for_each(|id| world.start_on(id, with_slots::<3>(id)));
     world.pass(3_000);
-    let removed = world.crash(3);
+    let removed = world.kill(3);
     world.pass(3_000);
     assert!(world.grants(world.leader(), 7, 7));
     remove(&mut world, 3);
@@ -134,13 +107,13 @@ fn without_third_founder() -> (World, Computer) {
 fn a_removed_founder_that_returns_does_not_disturb_the_next_owner_of_its_slot() {
     let (mut world, removed) = without_third_founder();
     assert_eq!(join_on(&mut world, 4, with_slots::<3>(4)), 2);
-    let [first, _, joiner] = [1, 2, 4].map(|id| world.crash(id));
+    let [first, _, joiner] = [1, 2, 4].map(|id| world.kill(id));
     [&first, &joiner].into_iter().for_each(lose_hints);
-    start(&mut world, 1, first);
-    start(&mut world, 3, removed);
+    world.start_on(1, first);
+    world.start_on(3, removed);
     world.pass(3_000);
     assert!(world.live().iter().all(|id| !world[*id].server.raft().unwrap().leads()));
-    start(&mut world, 4, joiner);
+    world.start_on(4, joiner);
     world.pass(5_000);
     assert!(world.has_lease(GROUP, 7));
 }
@@ -149,24 +122,25 @@ fn a_removed_founder_that_returns_does_not_disturb_the_next_owner_of_its_slot() 
 fn a_removed_founder_joins_at_its_old_slot_with_an_empty_disk() {
     let (mut world, _) = without_third_founder();
     assert_eq!(join_on(&mut world, 3, with_slots::<3>(33)), 2);
-    world.crash(1);
-    world.restart(Of::Raft(3), 3);
+    world.kill(1);
+    world.kill(3);
+    world.start_with(3, config_of(Raft, 3));
     world.pass(5_000);
     assert!(world.has_lease(GROUP, 7));
 }
 
 #[test]
 fn the_next_owner_of_the_only_founders_slot_does_not_lead_alone() {
-    let mut world = World::new(Elsewhere::Refuses);
-    world.start(Of::Raft(1), 1, with_slots::<2>(1));
+    let mut world = World::new(Raft.founders(1));
+    world.start_on(1, with_slots::<2>(1));
     world.pass(3_000);
     assert!(world.grants(1, 7, 7));
     assert_eq!(join_on(&mut world, 4, with_slots::<2>(4)), 1);
     remove(&mut world, 1);
     let computer = with_slots::<2>(5);
-    admit(&mut world, 5, &computer);
+    world.admit(5, &computer);
     world.cut(5, [4]);
-    start(&mut world, 5, computer);
+    world.start_on(5, computer);
     world.pass(3_000);
     assert!(!world[5].server.raft().unwrap().leads());
     world.cuts.clear();
@@ -177,11 +151,11 @@ fn the_next_owner_of_the_only_founders_slot_does_not_lead_alone() {
 
 /// Founder 1 is down while node 5 takes the slot of founder 4. Then the group needs both for a quorum.
 fn serves_with_a_member_that_missed_the_next_owner(damage: fn(&Computer)) {
-    let mut world = World::new(Elsewhere::Refuses);
-    (1..=4).for_each(|id| world.start(Of::Raft(4), id, with_slots::<4>(id)));
+    let mut world = World::new(Raft.founders(4));
+    (1..=4).for_each(|id| world.start_on(id, with_slots::<4>(id)));
     world.pass(3_000);
     remove(&mut world, 4);
-    let [away, _] = [1, 4].map(|id| world.crash(id));
+    let [away, _] = [1, 4].map(|id| world.kill(id));
     world.pass(3_000);
     assert_eq!(join_on(&mut world, 5, with_slots::<4>(5)), 3);
 
@@ -189,12 +163,12 @@ fn serves_with_a_member_that_missed_the_next_owner(damage: fn(&Computer)) {
     world.cut(2, [3]);
     world.pass(10_000);
     assert_eq!(world.leader(), 5);
-    let [second, _] = [2, 3].map(|id| world.crash(id));
+    let [second, _] = [2, 3].map(|id| world.kill(id));
     assert!(!world.grants(5, 7, 7));
 
     damage(&away);
-    world.start(Of::Raft(4), 1, away);
-    world.start(Of::Raft(4), 2, second);
+    world.start_on(1, away);
+    world.start_on(2, second);
     world.pass(30_000);
     let serves = [1, 2, 5].into_iter().any(|id| world.grants(id, 8, 8));
     assert!(serves, "{:#?}", world[1].log);
@@ -212,23 +186,14 @@ fn a_member_that_has_lost_its_hints_follows_the_next_owner_of_a_founders_slot() 
 
 /// Node 4 was admitted, and has never run. Messages take 10 ms, so a new leader needs a moment to apply its log.
 fn with_absent_fourth() -> (World, AdminRequest) {
-    let mut world = World::new(Elsewhere::Refuses);
+    let mut world = unfounded();
     world.delay_ms = 10;
-    for id in 1..=3 {
-        let computer = Computer::new(id);
-        computer.state().limits =
-            |it| Limits { entries: 128, runs: 16, batch: 16, window: 32, ..it };
-        start(&mut world, id, computer);
-    }
+    world.limits = short_log;
+    world.start_founders();
     world.pass(3_000);
-    admit(&mut world, 4, &Computer::new(4));
+    world.admit(4, &Computer::new(4));
     world.pass(3_000);
     (world, admin::leave(&["leader".to_owned()], NodeId::new(4), Duration::from_secs(10)))
-}
-
-fn restart(world: &mut World, id: u8) {
-    let computer = world.crash(id);
-    start(world, id, computer);
 }
 
 /// Goes on with a request as soon as a node leads.
@@ -237,7 +202,7 @@ fn finish(world: &mut World, mut request: AdminRequest) -> Result<(), Failure> {
     loop {
         let is_led = (1..=3).any(|id| world[id].server.raft().is_some_and(|it| it.leads()));
         match request.next(Duration::from_millis(world.millis() - began)) {
-            Next::Ask { ask, .. } if is_led => request.hear(Ok(ask_leader(world, ask))),
+            Next::Ask { ask, .. } if is_led => request.hear(Ok(world.ask_leader(ask))),
             Next::Done(outcome) => return outcome.map(drop),
             _ => world.pass(1),
         }
@@ -247,15 +212,15 @@ fn finish(world: &mut World, mut request: AdminRequest) -> Result<(), Failure> {
 #[test]
 fn a_removal_is_not_refused_by_a_leader_that_has_just_restarted() {
     let (mut world, request) = with_absent_fourth();
-    (1..=3).for_each(|id| restart(&mut world, id));
+    (1..=3).for_each(|id| world.restart(id));
     assert_eq!(finish(&mut world, request), Ok(()));
 }
 
 #[test]
 fn a_removal_is_not_reported_early_by_a_leader_that_has_just_restarted() {
     let (mut world, mut request) = with_absent_fourth();
-    request.hear(Ok(ask_leader(&mut world, Ask::Leave { node: NodeId::new(4) })));
-    (1..=3).for_each(|id| restart(&mut world, id));
+    request.hear(Ok(world.ask_leader(Ask::Leave { node: NodeId::new(4) })));
+    (1..=3).for_each(|id| world.restart(id));
     finish(&mut world, request).unwrap();
     let raft = world[world.leader()].server.raft().unwrap();
     assert_eq!(raft.configuration().members().len(), 3);
@@ -272,15 +237,15 @@ fn a_replaced_node_whose_removal_has_succeeded_is_no_member() {
     let admitted = world[1].server.raft().unwrap().commit();
     while (1..=3).any(|id| world[id].server.raft().unwrap().log().start().index < admitted) {
         let client = ClientId::new(world.millis());
-        ask_leader(&mut world, Ask::Submit(quorate::replica::Request::Open { client }));
+        world.ask_leader(Ask::Submit(quorate::replica::Request::Open { client }));
     }
     let (lost, address) = latest(&world).unwrap();
     let life = MemberId { node, incarnation: Incarnation::new(lost.number() + 1) };
-    let seated = ask_leader(&mut world, Ask::Join { life, address, replaces: Some(lost) });
+    let seated = world.ask_leader(Ask::Join { life, address, replaces: Some(lost) });
     assert!(matches!(seated, ReplyBody::Seated { .. }), "{seated:?}");
     world.pass(3_000);
 
-    (1..=3).for_each(|id| restart(&mut world, id));
+    (1..=3).for_each(|id| world.restart(id));
     finish(&mut world, request).unwrap();
     world.pass(30_000);
     assert_eq!(latest(&world).map(|it| it.0), None);

@@ -1,14 +1,15 @@
 //! How a node ends: when it is asked to, when its disk fails, and when a job panics.
 
-use crate::harness::files::raft_file;
-use crate::harness::peers::{client, introduction, open_and_acquire, signed_request, status};
-use crate::harness::{Computer, Elsewhere, End, GROUP, Of, World};
-use quorate_host::config::Config;
 use quorate_host::config::settings::Settings;
 use quorate_host::group::council::{Asked, LOST_DISK};
 use quorate_host::server::{Builder, Input};
 use quorate_host::service::lease::{Query, table};
 use quorate_host::wire::diagnostics::{READY, request_under};
+use quorate_kit::Kind::{Cluster, Council, Hybrid, Raft};
+use quorate_kit::simulated::peers::{
+    client, introduction, open_and_acquire, signed_request, status,
+};
+use quorate_kit::simulated::{Computer, Elsewhere, End, GROUP, Parts as _, World, address};
 
 fn is_log(touched: &str) -> bool {
     touched.contains("/log/")
@@ -16,8 +17,8 @@ fn is_log(touched: &str) -> bool {
 
 /// The only node of a group, and a client with a session whose request for a lease is sent.
 fn acquiring() -> (World, End) {
-    let mut world = World::running(Of::Raft(1));
-    let (client, [open, acquire]) = (world.client(7_001), open_and_acquire(7));
+    let mut world = World::running(Raft.founders(1));
+    let (client, [open, acquire]) = (world.client(1), open_and_acquire(7));
     client.put(&open);
     world.settle();
     assert_eq!(client.count(), 1);
@@ -32,7 +33,7 @@ fn is_done(client: &End) -> bool {
 
 #[test]
 fn each_kind_stops_closes_its_connections_and_frees_its_folder() {
-    for kind in [Of::Raft(3), Of::Cluster(3), Of::Council, Of::Hybrid] {
+    for kind in [Raft, Cluster, Council, Hybrid] {
         for mut world in [World::running(kind), World::of(kind, [1], Elsewhere::Hangs)] {
             let _stranger = world.connect(7_001);
             world.stop(1);
@@ -49,8 +50,10 @@ fn each_kind_stops_closes_its_connections_and_frees_its_folder() {
 
 #[test]
 fn a_real_folder_is_locked_until_the_node_has_stopped() {
-    let (folder, mut world) = (tempfile::tempdir().unwrap(), World::new(Elsewhere::Refuses));
-    let config = Config::parse("node.toml", &raft_file(1, 2), folder.path()).unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let mut world = World::new(Raft.founders(2));
+    let group = world.plan.group(&address, &address);
+    let config = group.node(1, folder.path().join("data")).build().unwrap().into_raft();
     let open = |now| Builder::raft(config.clone(), Settings::default(), table()).open(now);
     world.add(1, open(world.now()).unwrap(), Computer::new(1));
     world[1].holds = |_| true;
@@ -64,7 +67,7 @@ fn a_real_folder_is_locked_until_the_node_has_stopped() {
 
 #[test]
 fn a_leader_hands_over_before_it_stops() {
-    for kind in [Of::Raft(3), Of::Cluster(3), Of::Hybrid] {
+    for kind in [Raft, Cluster, Hybrid] {
         let mut world = World::running(kind);
         let leader = world.leader();
         world.stop(leader);
@@ -83,8 +86,7 @@ fn a_lease_is_granted_only_when_it_is_durable_and_outlasts_the_power() {
     world[1].release();
     world.settle();
     assert!(is_done(&client));
-    let computer = world.crash(1);
-    world.start(Of::Raft(1), 1, computer);
+    world.restart(1);
     world.pass(3_000);
     assert!(world.has_lease(GROUP, 7));
 }
@@ -105,8 +107,8 @@ fn a_node_stops_only_after_its_last_write() {
 #[test]
 fn clients_have_one_second_to_read_their_replies_however_long_the_last_record_takes() {
     for delay in [0, 3_000] {
-        let mut world = World::of(Of::Raft(3), [1], Elsewhere::Refuses);
-        let [reads, never] = [(); 2].map(|()| world.client(7_001));
+        let mut world = World::of(Raft, [1], Elsewhere::Refuses);
+        let [reads, never] = [(); 2].map(|()| world.client(1));
         for it in [&reads, &never] {
             it.allow(Some(0));
             it.put(&status());
@@ -141,19 +143,19 @@ fn a_raft_node_whose_log_fails_or_panics_grants_nothing_and_stops() {
 #[test]
 fn each_kind_stops_when_a_log_fails() {
     for (kind, path) in [
-        (Of::Raft(3), "/log/"),
-        (Of::Cluster(3), "/log/"),
-        (Of::Council, "/log/"),
-        (Of::Hybrid, "node/log/"),
-        (Of::Hybrid, "council/log/"),
+        (Raft, "/log/"),
+        (Cluster, "/log/"),
+        (Council, "/log/"),
+        (Hybrid, "node/log/"),
+        (Hybrid, "council/log/"),
     ] {
-        let count = if matches!(kind, Of::Council | Of::Hybrid) { 4 } else { 3 };
-        let mut world = World::of(kind, 1..=count, Elsewhere::Refuses);
+        let mut world = World::new(kind);
+        world.start_founders();
         world[1].computer.state().fails = Some(path);
         world.pass(3_000);
         if world[1].stopped.is_none() {
             let read = Asked::<(), _>::Read(Query::List { prefix: String::new() });
-            let end = world.prove(kind, client(11));
+            let end = world.prove(client(11));
             end.put(&signed_request(kind, 11, 1, &read.to_bytes().unwrap()));
             world.pass(3_000);
         }
@@ -183,9 +185,9 @@ fn after_a_panic_in_another_job_a_node_still_waits_for_its_log() {
 
 #[test]
 fn a_probe_that_hangs_does_not_keep_a_node_running() {
-    let mut world = World::running(Of::Raft(1));
+    let mut world = World::running(Raft.founders(1));
     world[1].holds = |it| it.contains("/probe");
-    let client = world.client(7_001);
+    let client = world.client(1);
     for _ in 0..3 {
         client.put(&request_under(READY, GROUP).unwrap());
         world.pass(3_000);
@@ -197,9 +199,9 @@ fn a_probe_that_hangs_does_not_keep_a_node_running() {
 
 #[test]
 fn the_next_file_of_the_log_is_prepared_after_a_second() {
-    let mut world = World::of(Of::Raft(1), [1], Elsewhere::Refuses);
+    let mut world = World::of(Raft.founders(1), [1], Elsewhere::Refuses);
     world[1].holds = |it| it.contains("/ahead");
-    let client = world.client(7_001);
+    let client = world.client(1);
     for (pause, jobs) in [(999, 0), (1, 1), (1_000, 1)] {
         world.jump(pause);
         client.put(&status());
@@ -210,9 +212,9 @@ fn the_next_file_of_the_log_is_prepared_after_a_second() {
 
 #[test]
 fn a_node_goes_on_if_the_next_file_of_its_log_cannot_be_prepared() {
-    let mut world = World::of(Of::Raft(1), [1], Elsewhere::Refuses);
+    let mut world = World::of(Raft.founders(1), [1], Elsewhere::Refuses);
     world[1].computer.state().fails = Some("/ahead");
-    let client = world.client(7_001);
+    let client = world.client(1);
     for number in 1..=3 {
         world.pass(2_000);
         client.put(&open_and_acquire(number)[0]);
@@ -253,11 +255,11 @@ fn the_log_says_if_the_last_write_of_a_node_that_was_asked_to_stop_fails() {
 #[test]
 fn it_also_says_so_of_the_log_of_a_council_and_of_many_groups() {
     let (mut council, mut cluster) =
-        (World::running(Of::Council), World::of(Of::Cluster(2), [1], Elsewhere::Hangs));
+        (World::running(Council), World::of(Cluster.founders(2), [1], Elsewhere::Hangs));
     let read = Asked::<(), _>::Read(Query::List { prefix: String::new() }).to_bytes().unwrap();
-    let (asks, meets) = (council.prove(Of::Council, client(11)), cluster.connect(7_001));
-    asks.put(&signed_request(Of::Council, 11, 1, &read));
-    meets.put(&introduction(Of::Cluster(2), 2, 1));
+    let (asks, meets) = (council.prove(client(11)), cluster.connect(7_001));
+    asks.put(&signed_request(Council, 11, 1, &read));
+    meets.put(&introduction(Cluster.founders(2), 2, 1));
     for world in [&mut council, &mut cluster] {
         world[1].holds = is_log;
         world[1].computer.state().fails = Some("/log/");
@@ -273,12 +275,12 @@ fn it_also_says_so_of_the_log_of_a_council_and_of_many_groups() {
 #[test]
 fn a_member_that_has_voted_and_lost_its_disk_stops() {
     let read = Asked::<(), _>::Read(Query::List { prefix: String::new() }).to_bytes().unwrap();
-    for (kind, why) in [(Of::Council, LOST_DISK), (Of::Hybrid, "its data were lost")] {
+    for (kind, why) in [(Council, LOST_DISK), (Hybrid, "its data were lost")] {
         let mut world = World::running(kind);
-        let end = world.prove(kind, client(11));
+        let end = world.prove(client(11));
         end.put(&signed_request(kind, 11, 1, &read));
         world.pass(100);
-        world.start(kind, 2, Computer::new(2));
+        world.start_on(2, Computer::new(2));
         world.pass(1_000);
         assert!(world[2].failure().contains(why), "{}", world[2].failure());
     }

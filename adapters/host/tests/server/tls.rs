@@ -1,15 +1,18 @@
 //! Connections with TLS, and groups whose members get it one after the other.
 
-use crate::harness::peers::{client, introduction, keys_of, member, scope};
-use crate::harness::peers::{open_and_acquire, signed_request, signed_status, status};
-use crate::harness::{Computer, Elsewhere, End, GROUP, Of, World};
 use quorate::id::Slot;
-use quorate_host::config::settings::Settings;
 use quorate_host::signing::{self, Speaker};
 use quorate_host::tls::rustls::{ClientConnection, StreamOwned};
 use quorate_host::tls::{Identity, any_node, name_in};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Hello, Reply, ReplyBody};
+use quorate_kit::Kind::{Council, Hybrid, Raft};
+use quorate_kit::Plan;
+use quorate_kit::simulated::peers::{
+    client, introduction, keys_of, member, open_and_acquire, scope, signed_request, signed_status,
+    status,
+};
+use quorate_kit::simulated::{End, GROUP, Parts as _, World};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use std::fs;
 use std::io::{ErrorKind, Read as _, Write as _};
@@ -45,15 +48,14 @@ impl Authority {
     }
 }
 
-fn start(world: &mut World, kind: Of, id: u8, identity: Option<Identity>) {
-    let mut settings = Settings::default();
-    settings.identity = identity;
-    world.start_with(kind, id, settings, Computer::new(id));
-}
-
-fn group(kind: Of, identities: impl IntoIterator<Item = Option<Identity>>) -> World {
-    let mut world = World::new(Elsewhere::Refuses);
-    (1..).zip(identities).for_each(|(id, it)| start(&mut world, kind, id, it));
+/// Starts one node for each identity.
+fn group(plan: impl Into<Plan>, identities: impl IntoIterator<Item = Option<Identity>>) -> World {
+    let mut world = World::new(plan);
+    for (id, identity) in (1..).zip(identities) {
+        let mut config = world.config(id);
+        config.settings().identity = identity;
+        world.start_with(id, config);
+    }
     world.pass(1_500);
     world
 }
@@ -82,8 +84,7 @@ impl Secure {
     fn prove(world: &mut World, identity: &Identity, who: Speaker) -> Self {
         let mut it = Self::connect(world, identity);
         let nonce = frame::value_of(&it.ask(world, &[]), Kind::Hello, GROUP).unwrap();
-        let hello =
-            signing::Hello::sign(&keys_of(who), scope(Of::Council), who, Slot::new(0), nonce);
+        let hello = signing::Hello::sign(&keys_of(who), scope(Council), who, Slot::new(0), nonce);
         it.ask(world, &frame::encode(Kind::Hello, GROUP, &hello).unwrap());
         it
     }
@@ -100,10 +101,10 @@ fn hello() -> Vec<u8> {
 #[test]
 fn groups_with_tls_elect_a_leader_also_while_some_members_have_none() {
     let authority = Authority::new();
-    for (kind, count) in [(Of::Raft(2), 2), (Of::Hybrid, 4)] {
-        group(kind, (1..=count).map(|id| Some(authority.node(id)))).leader();
+    for (kind, count) in [(Raft, 2), (Hybrid, 4)] {
+        group(kind.founders(count), (1..=count).map(|id| Some(authority.node(id)))).leader();
         let some = |id| (id % 2 == 1).then(|| authority.node(id).allowing_plain());
-        let mut world = group(kind, (1..=count).map(some));
+        let mut world = group(kind.founders(count), (1..=count).map(some));
         world.pass(2_000);
         world.leader();
     }
@@ -116,18 +117,18 @@ fn members_that_disagree_about_tls_stay_apart_and_the_log_says_why() {
         (None, "it does not speak TLS"),
         (Some(other.node(2)), "node 2 at 127.0.0.1:7002: TLS: its certificate is from another"),
     ] {
-        let world = group(Of::Raft(2), [Some(authority.node(1)), second]);
+        let world = group(Raft.founders(2), [Some(authority.node(1)), second]);
         assert!(world[1].said(line) > 0, "{:?}", world[1].log);
         assert_eq!(world[1].server.raft().unwrap().term().number(), 0);
     }
-    let world = group(Of::Council, [Some(authority.node(1)), Some(other.node(2))]);
+    let world = group(Council, [Some(authority.node(1)), Some(other.node(2))]);
     assert_eq!(world[1].said("member 1 at 127.0.0.1:7002 cannot be reached: TLS"), 1);
 }
 
 #[test]
 fn a_client_may_do_what_its_certificate_says() {
     let authority = Authority::new();
-    let mut world = group(Of::Raft(1), [Some(authority.node(1))]);
+    let mut world = group(Raft.founders(1), [Some(authority.node(1))]);
     for (role, reads, changes) in
         [("guest", false, false), ("read", true, false), ("lease", true, true)]
     {
@@ -144,10 +145,10 @@ fn a_client_may_do_what_its_certificate_says() {
 #[test]
 fn only_node_2_may_say_that_it_is_node_2() {
     let authority = Authority::new();
-    let mut world = group(Of::Raft(3), [Some(authority.node(1))]);
+    let mut world = group(Raft, [Some(authority.node(1))]);
     for (id, is_refused) in [(3, true), (2, false)] {
         let mut peer = Secure::connect(&mut world, &authority.node(id));
-        let answer = peer.ask(&mut world, &introduction(Of::Raft(3), 2, 1));
+        let answer = peer.ask(&mut world, &introduction(Raft, 2, 1));
         assert_eq!((answer.is_empty(), peer.is_closed()), (is_refused, is_refused));
     }
     assert_eq!(world[1].said("its certificate is not that of node 2"), 1);
@@ -155,11 +156,12 @@ fn only_node_2_may_say_that_it_is_node_2() {
 
 #[test]
 fn a_node_with_tls_sends_no_frame_without_it() {
-    let (authority, mut settings, computer) =
-        (Authority::new(), Settings::default(), Computer::new(1));
-    (settings.identity, computer.state().connections) = (Some(authority.node(1)), 1);
-    let mut world = World::new(Elsewhere::Refuses);
-    world.start_with(Of::Raft(1), 1, settings, computer);
+    let authority = Authority::new();
+    let mut world = World::new(Raft.founders(1));
+    let mut launch = world.launch(1);
+    launch.config.settings().identity = Some(authority.node(1));
+    launch.computer.state().connections = 1;
+    world.start_as(launch);
     let plain = world.say(7_001, &hello());
     assert_eq!((plain.arrived()[0], plain.is_closed()), (0x15, true), "an alert");
     let silent = world.connect(7_001);
@@ -171,7 +173,7 @@ fn a_node_with_tls_sends_no_frame_without_it() {
 #[test]
 fn many_replies_reach_a_client_with_tls_that_reads_slowly() {
     let authority = Authority::new();
-    let mut world = group(Of::Raft(1), [Some(authority.node(1))]);
+    let mut world = group(Raft.founders(1), [Some(authority.node(1))]);
     let mut client = Secure::connect(&mut world, &authority.identity(&["read"]));
     client.ask(&mut world, &hello());
     let (one, mut all) = (client.ask(&mut world, &status()), Vec::new());
@@ -185,7 +187,7 @@ fn many_replies_reach_a_client_with_tls_that_reads_slowly() {
 #[test]
 fn a_council_that_allows_both_waits_500_ms_for_the_first_byte_of_tls() {
     let authority = Authority::new();
-    let mut world = group(Of::Council, [Some(authority.node(1).allowing_plain())]);
+    let mut world = group(Council, [Some(authority.node(1).allowing_plain())]);
     let plain = world.connect(7_001);
     world.pass(499);
     assert_eq!(plain.count(), 0);
@@ -198,15 +200,15 @@ fn a_council_that_allows_both_waits_500_ms_for_the_first_byte_of_tls() {
 #[test]
 fn a_key_is_not_enough_for_a_council_with_tls() {
     let authority = Authority::new();
-    let mut world = group(Of::Council, (1..=4).map(|id| Some(authority.node(id))));
+    let mut world = group(Council, (1..=4).map(|id| Some(authority.node(id))));
     let mut guest = Secure::connect(&mut world, &authority.identity(&["guest"]));
     assert!(guest.ask(&mut world, &[]).is_empty() && guest.is_closed());
     let reader = authority.identity(&["read"]);
     for _ in 0..2 {
         assert!(Secure::prove(&mut world, &reader, member(1)).is_closed());
         let mut peer = Secure::prove(&mut world, &reader, client(11));
-        assert!(!peer.ask(&mut world, &signed_status(Of::Council, 11)).is_empty());
-        peer.ask(&mut world, &signed_request(Of::Council, 11, 1, &[0, 3]));
+        assert!(!peer.ask(&mut world, &signed_status(Council, 11)).is_empty());
+        peer.ask(&mut world, &signed_request(Council, 11, 1, &[0, 3]));
         assert!(peer.is_closed());
     }
     assert_eq!(world[1].said("member 1 is refused: its certificate is not that of a node"), 1);
@@ -216,7 +218,7 @@ fn a_key_is_not_enough_for_a_council_with_tls() {
 #[test]
 fn tls_goes_on_after_a_signal_and_ends_if_the_socket_takes_no_byte() {
     let authority = Authority::new();
-    let mut world = group(Of::Raft(1), [Some(authority.node(1))]);
+    let mut world = group(Raft.founders(1), [Some(authority.node(1))]);
     let mut client = Secure::connect(&mut world, &authority.identity(&["read"]));
     for request in [hello(), status()] {
         client.0.sock.fail_read(ErrorKind::Interrupted);
@@ -230,7 +232,7 @@ fn tls_goes_on_after_a_signal_and_ends_if_the_socket_takes_no_byte() {
 #[test]
 fn a_peer_that_has_begun_with_tls_never_counts_as_one_without() {
     let authority = Authority::new();
-    let mut world = group(Of::Council, [Some(authority.node(1).allowing_plain())]);
+    let mut world = group(Council, [Some(authority.node(1).allowing_plain())]);
     let mut slow = Secure::connect(&mut world, &authority.node(2));
     slow.0.conn.write_tls(&mut slow.0.sock).unwrap();
     let (begins, spoils) =

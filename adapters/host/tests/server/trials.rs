@@ -1,8 +1,10 @@
 //! The trial of a copy while other nodes are slow, are copies themselves, or have lost their data.
 
-use crate::harness::{Computer, Of, World};
+use quorate_kit::Kind;
+use quorate_kit::Kind::{Cluster, Raft};
+use quorate_kit::simulated::{Computer, World};
 
-const KINDS: [Of; 2] = [Of::Raft(3), Of::Cluster(3)];
+const KINDS: [Kind; 2] = [Raft, Cluster];
 const PASSED: &str = "from now on they refuse the original";
 
 fn term(world: &World, id: u8) -> u64 {
@@ -20,21 +22,21 @@ fn the_original_is_accepted_after_a_copy_has_met_a_node_that_lost_its_data() {
     for kind in KINDS {
         let mut world = World::running(kind);
         let before = term(&world, 1);
-        let [first, original, _] = [1, 2, 3].map(|id| world.crash(id));
-        world.start(kind, 1, first);
+        let [first, original, _] = [1, 2, 3].map(|id| world.kill(id));
+        world.start_on(1, first);
         world.pass(1_000);
         let copy = original.copy();
-        world.start(kind, 2, copy.clone());
-        world.start(kind, 3, Computer::new(9));
+        world.start_on(2, copy.clone());
+        world.start_on(3, Computer::new(9));
         world.pass(3_000);
         // The copy cannot take part, because it needs all nodes. The operator starts it once more, and then gives up.
-        world.crash(2);
-        world.start(kind, 2, copy);
-        world.start(kind, 3, Computer::new(10));
+        world.kill(2);
+        world.start_on(2, copy);
+        world.start_on(3, Computer::new(10));
         world.pass(3_000);
         assert!(!takes_part(&world, 2, before));
-        world.crash(2);
-        world.start(kind, 2, original);
+        world.kill(2);
+        world.start_on(2, original);
         world.pass(3_000);
         assert!(takes_part(&world, 2, before), "{kind:?}: {:#?}", world[2].log);
     }
@@ -45,12 +47,12 @@ fn copies_on_two_nodes_pass_their_trials_when_the_third_returns() {
     for kind in KINDS {
         let mut world = World::running(kind);
         let before = term(&world, 1);
-        let [first, second, third] = [1, 2, 3].map(|id| world.crash(id));
-        world.start(kind, 2, second.copy());
-        world.start(kind, 3, third.copy());
+        let [first, second, third] = [1, 2, 3].map(|id| world.kill(id));
+        world.start_on(2, second.copy());
+        world.start_on(3, third.copy());
         world.pass(3_000);
         assert_eq!(world[2].said(PASSED) + world[3].said(PASSED), 0);
-        world.start(kind, 1, first);
+        world.start_on(1, first);
         world.pass(3_000);
         assert!((1..=3).all(|id| takes_part(&world, id, before)), "{kind:?}");
     }
@@ -60,9 +62,9 @@ fn copies_on_two_nodes_pass_their_trials_when_the_third_returns() {
 fn a_copy_passes_its_trial_although_a_node_answers_only_every_two_seconds() {
     for kind in KINDS {
         let mut world = World::running(kind);
-        let copy = world.crash(2).copy();
+        let copy = world.kill(2).copy();
         world.suspended = Some(3);
-        world.start(kind, 2, copy);
+        world.start_on(2, copy);
         for _ in 0..2 {
             world.suspended = Some(3);
             world.pass(2_000);
@@ -79,12 +81,11 @@ fn a_copy_takes_part_whenever_it_or_another_node_restarts_meanwhile() {
         for millis in [0, 20, 50, 70, 110, 300] {
             let mut world = World::running(kind);
             let before = term(&world, 1);
-            for (id, computer) in [1, 2, 3].map(|id| (id, world.crash(id))) {
-                world.start(kind, id, if id == 2 { computer.copy() } else { computer });
+            for (id, computer) in [1, 2, 3].map(|id| (id, world.kill(id))) {
+                world.start_on(id, if id == 2 { computer.copy() } else { computer });
             }
             world.pass(millis);
-            let computer = world.crash(restarted);
-            world.start(kind, restarted, computer);
+            world.restart(restarted);
             world.pass(3_000);
             assert!((1..=3).all(|id| takes_part(&world, id, before)), "{kind:?} {millis}");
         }

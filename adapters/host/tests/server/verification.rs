@@ -1,9 +1,5 @@
 //! How the packets of a council are checked: the quota of a member, batches with a forgery, and proofs of a lie.
 
-use crate::harness::computer::keys;
-use crate::harness::files::{council_config, hybrid_config};
-use crate::harness::peers::{client, member, scope, signed_request, signed_status};
-use crate::harness::{Elsewhere, End, GROUP, Of, World};
 use crate::signed::large;
 use quorate::hlc::Stamp;
 use quorate::id::{Digest, Incarnation, Index, Slot, View};
@@ -13,24 +9,28 @@ use quorate_host::group::council::{Asked, Packet};
 use quorate_host::group::hybrid;
 use quorate_host::service::lease::Query;
 use quorate_host::signing::{MOST_COMMAND, Request, Signer};
-use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::frame::{self, Kind as Frame};
+use quorate_kit::Kind::{Council, Hybrid};
+use quorate_kit::simulated::peers::{client, member, scope, signed_request, signed_status};
+use quorate_kit::simulated::{Elsewhere, End, GROUP, Parts as _, World, config_of};
+use quorate_kit::{Kind, keys};
 
-const KIND: Of = Of::Council;
+const KIND: Kind = Council;
 
 /// Signs as node 2, which is member 1.
-fn signer(kind: Of) -> Signer {
-    let config = if kind == KIND { council_config(1) } else { hybrid_config(1).council };
+fn signer(kind: Kind) -> Signer {
+    let config = config_of(kind, 1).into_council();
     Signer::new(keys(2), &config.roll().unwrap(), *scope(kind), Slot::new(1)).unwrap()
 }
 
 fn pings(count: usize) -> Vec<u8> {
     let ping = Packet::Sign(Ping { incarnation: Incarnation::new(9), number: 1, doubts: None });
-    frame::encode(Kind::Member, GROUP, &ping).unwrap().repeat(count)
+    frame::encode(Frame::Member, GROUP, &ping).unwrap().repeat(count)
 }
 
 fn pongs(link: &End) -> usize {
     let packets =
-        std::iter::from_fn(|| link.frame()).map(|it| frame::value_of(&it, Kind::Member, GROUP));
+        std::iter::from_fn(|| link.frame()).map(|it| frame::value_of(&it, Frame::Member, GROUP));
     packets.filter(|it| matches!(it, Ok(Packet::Sign(Pong { .. })))).count()
 }
 
@@ -38,10 +38,10 @@ fn pongs(link: &End) -> usize {
 fn stalled() -> (World, End) {
     let mut world = World::running(KIND);
     world.elsewhere = Elsewhere::Answers;
-    (2..=4).for_each(|id| drop(world.crash(id)));
+    world.kill_each(2..=4);
     world.pass(100);
     let link = world.answer(7_002);
-    link.send(Kind::Hello, GROUP, &7_u64);
+    link.send(Frame::Hello, GROUP, &7_u64);
     world[1].holds = str::is_empty;
     (world, link)
 }
@@ -55,7 +55,7 @@ fn end_one_job(world: &mut World) {
 #[test]
 fn a_member_is_not_read_while_more_than_512_of_its_packets_wait() {
     let (mut world, _link) = stalled();
-    let end = world.prove(KIND, member(1));
+    let end = world.prove(member(1));
     for (packets, unread) in [(large(), 0), (pings(511), 0), (pings(1), 0), (pings(1), 1)] {
         end.put(&packets);
         world.settle();
@@ -71,13 +71,13 @@ fn a_member_has_1024_packets_waiting_and_a_long_one_counts_once_for_each_32_kib(
     let signed = signer(KIND).message(Message::Checkpoint(checkpoint)).into_inner();
     for (padding, counts_as) in [(0, 1), ((1 << 20) - 1_000, 32)] {
         let (mut world, link) = stalled();
-        let first = world.prove(KIND, member(1));
+        let first = world.prove(member(1));
         first.put(&large());
-        first.send(Kind::Member, GROUP, &Packet::Message(signed, Some(vec![0; padding])));
+        first.send(Frame::Member, GROUP, &Packet::Message(signed, Some(vec![0; padding])));
         world.settle();
         // Each new connection gets 64 frames through before it is paused.
         for _ in 0..17 {
-            let end = world.prove(KIND, member(1));
+            let end = world.prove(member(1));
             end.put(&pings(64));
             world.settle();
         }
@@ -91,10 +91,10 @@ fn a_member_has_1024_packets_waiting_and_a_long_one_counts_once_for_each_32_kib(
 fn four_of_the_longest_requests_of_a_client_may_wait() {
     let mut world = World::running(KIND);
     let read = Asked::<(), _>::StaleRead(Query::List { prefix: "x".repeat(MOST_COMMAND - 4) });
-    let (end, read) = (world.prove(KIND, client(11)), read.to_bytes().unwrap());
+    let (end, read) = (world.prove(client(11)), read.to_bytes().unwrap());
     world[1].holds = str::is_empty;
     // With three more, the first request makes a job, for which the next ones wait.
-    let others = [12, 13, 14].map(|it| (world.prove(KIND, client(it)), it));
+    let others = [12, 13, 14].map(|it| (world.prove(client(it)), it));
     others.iter().for_each(|(end, id)| end.put(&signed_status(KIND, *id)));
     end.put(&signed_request(KIND, 11, 1, &read).repeat(5));
     world.settle();
@@ -106,7 +106,7 @@ fn four_of_the_longest_requests_of_a_client_may_wait() {
 #[test]
 fn small_packets_do_not_wait_for_the_large_one_behind_them() {
     let (mut world, link) = stalled();
-    let end = world.prove(KIND, member(1));
+    let end = world.prove(member(1));
     end.put(&[pings(2), large(), pings(1)].concat());
     world.settle();
     for answered in [0, 2] {
@@ -119,7 +119,7 @@ fn small_packets_do_not_wait_for_the_large_one_behind_them() {
 #[test]
 fn three_small_packets_need_no_job_and_four_do() {
     let (mut world, link) = stalled();
-    let end = world.prove(KIND, member(1));
+    let end = world.prove(member(1));
     for (count, answered) in [(3, 3), (4, 0)] {
         end.put(&pings(count));
         world.settle();
@@ -129,14 +129,14 @@ fn three_small_packets_need_no_job_and_four_do() {
 
 #[test]
 fn a_forged_request_costs_the_others_in_its_batch_nothing_and_its_sender_is_then_checked_alone() {
-    for kind in [KIND, Of::Hybrid] {
+    for kind in [KIND, Hybrid] {
         let (mut world, ids) = (World::running(kind), [11, 12, 13, 14, 15]);
-        let ends = ids.map(|it| world.prove(kind, client(it)));
+        let ends = ids.map(|it| world.prove(client(it)));
         let mut first = ids.map(|it| signed_status(kind, it));
-        let mut forged: Request = frame::value_of(&first[1], Kind::Request, GROUP).unwrap();
+        let mut forged: Request = frame::value_of(&first[1], Frame::Request, GROUP).unwrap();
         forged.signature =
             signer(kind).request(forged.client, 0, &forged.command).unwrap().signature;
-        first[1] = frame::encode(Kind::Request, GROUP, &forged).unwrap();
+        first[1] = frame::encode(Frame::Request, GROUP, &forged).unwrap();
         // Its signature is right, so it spoils no batch.
         first[3] = signed_request(kind, 14, 1, &[200; 3]);
         ends.iter().zip(&first).for_each(|(end, request)| end.put(request));
@@ -161,12 +161,12 @@ fn a_member_that_votes_twice_is_named_whether_the_evidence_can_be_written_or_not
     for (kind, liar, fails, line) in [
         (KIND, "member 1", None, "is in /memory/data/evidence/"),
         (KIND, "member 1", Some("/evidence/"), "cannot be written"),
-        (Of::Hybrid, "node 2", None, "is in /memory/data/council/evidence/"),
+        (Hybrid, "node 2", None, "is in /memory/data/council/evidence/"),
     ] {
         let (mut world, signer) = (World::running(kind), signer(kind));
-        world.crash(2);
+        world.kill(2);
         world[1].computer.state().fails = fails;
-        let end = world.prove(kind, member(1));
+        let end = world.prove(member(1));
         // One of these positions is open.
         for (index, digest) in (1..20).flat_map(|it| [(it, 1), (it, 2)]) {
             let value = Value { digest: Digest::new([digest; 32]), stamp: Stamp::ZERO };
@@ -174,8 +174,8 @@ fn a_member_that_votes_twice_is_named_whether_the_evidence_can_be_written_or_not
                 Vote { phase: Phase::Commit, view: View::ZERO, index: Index::new(index), value };
             let packet = Packet::Message(signer.message(Message::Vote(vote)).into_inner(), None);
             match kind {
-                KIND => end.send(Kind::Member, GROUP, &packet),
-                _ => end.send(Kind::Member, GROUP, &hybrid::Packet::<()>::Council(packet)),
+                KIND => end.send(Frame::Member, GROUP, &packet),
+                _ => end.send(Frame::Member, GROUP, &hybrid::Packet::<()>::Council(packet)),
             }
             world.settle();
         }
@@ -189,10 +189,10 @@ fn a_member_that_votes_twice_is_named_whether_the_evidence_can_be_written_or_not
 #[test]
 fn a_ping_with_the_high_boot_number_of_a_cluster_gets_its_pong() {
     let (mut world, link) = stalled();
-    let end = world.prove(KIND, member(1));
+    let end = world.prove(member(1));
     end.put(&pings(1));
     let incarnation = Incarnation::new(7 << 32);
-    end.send(Kind::Member, GROUP, &Packet::Sign(Ping { incarnation, number: 2, doubts: None }));
+    end.send(Frame::Member, GROUP, &Packet::Sign(Ping { incarnation, number: 2, doubts: None }));
     world.settle();
     assert_eq!(pongs(&link), 2);
 }

@@ -1,20 +1,20 @@
 //! The groups of a cluster without a quorum.
 
-use crate::harness::peers::open_and;
-use crate::harness::{Computer, Elsewhere, Placed, World};
+use crate::placement::placed;
 use quorate::data::Command;
 use quorate::id::{ClientId, GroupId};
 use quorate::lease::{Name, Table};
 use quorate::time::Span;
 use quorate::{StateMachine, replica};
 use quorate_host::group::cluster::directory;
-use quorate_host::server::Builder;
+use quorate_host::service::Service;
 use quorate_host::service::data::{Answer, Beside, Query};
 use quorate_host::service::either::Extended;
-use quorate_host::service::{Service, lease};
 use quorate_host::wire::degraded::{accepting, age_in};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
+use quorate_kit::simulated::peers::open_and;
+use quorate_kit::simulated::{World, programs};
 
 type State = Beside<Table>;
 type AskOf = Ask<<State as StateMachine>::Command, <State as Service>::Query>;
@@ -22,25 +22,20 @@ type ReplyOf = Reply<<State as StateMachine>::Response, <State as Service>::Answ
 
 const GROUPS: u64 = 6;
 
-fn start(world: &mut World, founders: u8, id: u8, computer: Computer) {
-    let builder = Builder::cluster(Placed::of(founders).config(id), || Beside::new(lease::table()));
-    world.add(id, builder.mergeable().open_on(&computer, world.now()).unwrap(), computer);
-}
-
 fn add(amount: i64) -> <State as StateMachine>::Command {
     Extended::Second(Command::Add { name: Name::new("visits").unwrap(), amount })
 }
 
 /// Idle groups, each of which has counted to 5.
 fn cluster(founders: u8) -> World {
-    let mut world = World::new(Elsewhere::Refuses);
+    let mut world = World::new(placed(founders)).with_program(programs::data);
     world.set_forward = 5_000;
-    (1..=founders).for_each(|id| start(&mut world, founders, id, Computer::new(id)));
+    world.start_founders();
     world.pass(3_000);
     world.create(1, GROUPS);
     world.pass(2_000);
     for id in 1..=founders {
-        let end = world.client(7_000 + u16::from(id));
+        let end = world.client(id);
         (1..=GROUPS).for_each(|group| end.put(&open_and(GroupId::new(group), 7, add(5)).concat()));
         world.pass(100);
     }
@@ -49,7 +44,7 @@ fn cluster(founders: u8) -> World {
 }
 
 fn ask(world: &mut World, (id, group): (u8, u64), number: u64, ask: AskOf) -> Option<ReplyOf> {
-    let (end, group) = (world.client(7_000 + u16::from(id)), GroupId::new(group));
+    let (end, group) = (world.client(id), GroupId::new(group));
     end.send(Kind::Request, group, &Request { number, ask });
     world.pass(20);
     Some(frame::value_of(&end.frame()?, Kind::Reply, group).unwrap())
@@ -107,17 +102,17 @@ fn all_sides_of_a_split_take_changes_in_idle_groups_and_merge_them() {
 #[test]
 fn a_change_and_the_state_before_it_outlast_a_power_cut() {
     let mut world = cluster(3);
-    let others = [2, 3].map(|id| (id, world.crash(id)));
+    let others = [2, 3].map(|id| (id, world.kill(id)));
     world.pass(5_000);
     assert!(add_alone(&mut world, (1, 1), 2));
-    let computer = world.crash(1);
-    start(&mut world, 3, 1, computer);
+    let computer = world.kill(1);
+    world.start_on(1, computer);
     world.pass(4_000);
     assert_eq!([1, 2].map(|it| read(&mut world, (1, it), accepting(1)).unwrap().0), [7, 5]);
     assert!(add_alone(&mut world, (1, 1), 1) && add_alone(&mut world, (1, 2), 1));
     world.pass(31_000);
     assert!(!add_alone(&mut world, (1, 3), 1), "max_divergence_duration_ms has passed");
-    others.into_iter().for_each(|(id, computer)| start(&mut world, 3, id, computer));
+    others.into_iter().for_each(|(id, computer)| world.start_on(id, computer));
     world.pass(5_000);
     assert_eq!(counts(&mut world)[..3], [Some(8), Some(6), Some(5)]);
 }
@@ -128,18 +123,18 @@ fn a_node_gives_its_changes_to_a_group_of_which_it_is_no_member_any_more() {
     world.cut(3, [1, 2]);
     world.pass(5_000);
     assert!((1..=GROUPS).all(|group| add_alone(&mut world, (3, group), 2)));
-    let computer = world.crash(3);
+    let computer = world.kill(3);
     world.cuts.clear();
     world.direct(directory::Command::SetReplicationFactor(2));
     world.pass(10_000);
     assert_eq!([1, 2].map(|id| world.figure_of(id, "replicas")), [GROUPS; 2]);
     assert!((1..=GROUPS).all(|group| world.members_in(group).unwrap().len() == 2));
     assert_eq!(counts(&mut world), [Some(5); GROUPS as usize]);
-    start(&mut world, 3, 3, computer);
+    world.start_on(3, computer);
     world.pass(10_000);
     assert_eq!(counts(&mut world), [Some(7); GROUPS as usize]);
-    let computer = world.crash(3);
-    start(&mut world, 3, 3, computer);
+    let computer = world.kill(3);
+    world.start_on(3, computer);
     world.pass(100);
     world.stop(3);
     assert_eq!(world[3].said("ends with changes"), 0, "they are gone from its disk");
@@ -181,7 +176,7 @@ fn a_civil_clock_that_is_set_back_makes_no_answer_younger() {
     world.cut(3, [1, 2]);
     world.pass(7_000);
     let before = read(&mut world, (3, 1), accepting(1)).unwrap().1.unwrap();
-    [1, 2].into_iter().for_each(|id| drop(world.crash(id)));
+    world.kill_each([1, 2]);
     world.set_forward = 0;
     let after = read(&mut world, (3, 1), accepting(1)).unwrap().1.unwrap();
     assert!(before >= Span::secs(9) && after >= Span::secs(9), "{before:?} {after:?}");

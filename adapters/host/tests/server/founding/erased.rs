@@ -1,21 +1,17 @@
 //! Founders that lose their disks around the founding.
 
-use super::{Trouble, first_difference, grant_once, link_only, settings};
-use crate::harness::files::{raft_config, raft_file};
-use crate::harness::{Computer, Elsewhere, GROUP, Of, World};
+use super::{Trouble, first_difference, grant_once, link_only, unfounded};
 use quorate::id::NodeId;
 use quorate::lease::Table;
 use quorate::rng::Rng;
-use quorate_host::client::admin::Next;
-use quorate_host::client::join::Joining;
-use quorate_host::disk::folder::Identity;
 use quorate_host::service::lease::table;
 use quorate_host::storage::backup::{Backup, restore_on};
 use quorate_host::storage::platform::Platform as _;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
+use quorate_kit::Kind::Raft;
+use quorate_kit::simulated::{Computer, Elsewhere, GROUP, Launch, Parts as _, World, config_of};
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 impl Trouble {
     /// Erases the disk of a founder, unless more than a minority would have lost one.
@@ -24,7 +20,7 @@ impl Trouble {
         if self.erased.len() == usize::from(self.count - 1) / 2 {
             id = self.erased[usize::from(id) % self.erased.len()];
         }
-        self.crash(id);
+        self.kill(id);
         if !self.erased.contains(&id) {
             self.erased.push(id);
         }
@@ -33,13 +29,12 @@ impl Trouble {
         (0..self.rng.below(1_000)).for_each(|_| _ = empty.random());
         let computer = empty.copy();
         computer.accept_copy("".as_ref());
-        self.down.insert(id, computer);
-        self.start(id);
+        self.world.start_on(id, computer);
     }
 
     /// Asks each leader for a new lease, and for all that were granted.
     fn acquire(&mut self, granted: &mut BTreeSet<u64>, step: u64) {
-        for id in self.running() {
+        for id in self.world.started() {
             for lease in granted.clone().into_iter().chain([10 + step]) {
                 let client = 10_000 * step + 100 * u64::from(id) + lease;
                 let leads = self.serves(id) && self.world[id].server.raft().unwrap().leads();
@@ -71,9 +66,9 @@ fn search(seed: u64, needs_all: bool, all_meet: bool) -> bool {
     }
     let has_served = !granted.is_empty() || it.grants > 0;
     (1..=count).for_each(|id| it.start(id));
-    it.erased.clone().into_iter().for_each(|id| it.crash(id));
+    it.erased.clone().into_iter().for_each(|id| it.kill(id));
     it.world.cuts.clear();
-    let ids = it.running();
+    let ids = it.world.started();
     let leader = (0..60).find_map(|_| {
         it.world.pass(500);
         ids.iter().for_each(|id| assert_eq!(it.world[*id].stopped, None));
@@ -109,15 +104,13 @@ fn founders_keep_their_leases_through_random_trouble_with_a_minority_of_erased_d
 
 /// Founders that have not taken a step yet.
 fn founders(count: u8, needs_all: bool) -> World {
-    let mut world = World::new(Elsewhere::Refuses);
-    for id in 1..=count {
-        world.start_with(Of::Raft(count), id, settings(needs_all), Computer::new(id));
-    }
+    let mut world = unfounded(count, needs_all);
+    world.start_founders();
     world
 }
 
 fn ask_leader(world: &mut World, ask: Ask<(), ()>) -> ReplyBody<(), ()> {
-    let end = world.client(7_000 + u16::from(world.leader()));
+    let end = world.client(world.leader());
     end.send(Kind::Request, GROUP, &Request { number: 9, ask });
     world.pass(1_000);
     frame::value_of::<Reply<(), ()>>(&end.frame().unwrap(), Kind::Reply, GROUP).unwrap().body
@@ -125,25 +118,16 @@ fn ask_leader(world: &mut World, ask: Ask<(), ()>) -> ReplyBody<(), ()> {
 
 /// Lets a node join with an empty disk, in place of its incarnation in the roster if there is one.
 fn join(world: &mut World, id: u8, needs_all: bool) {
-    let (config, computer) = (raft_config(&raft_file(id, 0)), Computer::new(100 + id));
-    let identity = Identity { group: 1, node: id.into() };
-    let folder = computer.data_folder(&config.node.data, identity).unwrap();
-    let mut joining = Joining::open_on(&config, folder, |_| unreachable!()).unwrap().unwrap();
+    let mut config = config_of(Raft.founders(0), id);
+    config.settings().needs_all_founders = needs_all;
+    let computer = Computer::new(100 + id);
+    let mut joining = computer.joining(&config.clone().into_raft());
     let roster = world[world.leader()].server.replica::<Table>().unwrap().roster();
     if let Some((_, lost)) = roster.members().find(|it| it.1.life.node == NodeId::new(id.into())) {
         joining.replace(lost.life.incarnation).unwrap();
     }
-    let mut request = joining.request(&["127.0.0.1:7001".to_owned()], Duration::from_secs(9));
-    let began = world.millis();
-    let answer = loop {
-        match request.next(Duration::from_millis(world.millis() - began)) {
-            Next::Ask { ask, .. } => request.hear(Ok(ask_leader(world, ask))),
-            Next::Wait(_) => world.pass(50),
-            Next::Done(outcome) => break outcome.unwrap(),
-        }
-    };
-    joining.settle(answer).unwrap();
-    world.start_with(Of::Raft(0), id, settings(needs_all), computer);
+    world.complete_join(joining, ask_leader);
+    world.start_as(Launch { config, computer, ..world.launch(id) });
     world.pass(3_000);
 }
 
@@ -153,8 +137,7 @@ fn one_or_two_founders_restart_at_any_early_moment_and_admit_a_node() {
         for millis in [0, 30, 200, 410] {
             let mut world = founders(count, needs_all);
             world.pass(millis);
-            let computer = world.crash(1);
-            world.start_with(Of::Raft(count), 1, settings(needs_all), computer);
+            world.restart(1);
             world.pass(2_000);
             join(&mut world, 3, needs_all);
             assert!(world.grants(world.leader(), 7, 1));
@@ -169,9 +152,9 @@ fn a_restored_founder_does_not_wait_for_the_other_founders() {
     grant_once(&mut world, &[1, 2, 3]);
     let replica = world[world.leader()].server.replica::<Table>().unwrap();
     let (backup, computer) = (Backup::of(replica, (1, 1)).unwrap(), Computer::new(11));
-    (1..=3).for_each(|id| drop(world.crash(id)));
-    restore_on(&computer, &raft_config(&raft_file(1, 3)), &backup, table(), world.now()).unwrap();
-    world.start_with(Of::Raft(3), 1, settings(true), computer);
+    world.kill_each(1..=3);
+    restore_on(&computer, &world.config(1).into_raft(), &backup, table(), world.now()).unwrap();
+    world.start_on(1, computer);
     world.pass(3_000);
     join(&mut world, 2, true);
     assert!(world.grants(1, 8, 3) && !world.grants(1, 7, 4));
@@ -182,15 +165,15 @@ fn a_founder_that_has_missed_all_entries_goes_on_with_the_replacement_of_another
     for needs_all in [false, true] {
         let mut world = founders(5, needs_all);
         world.pass(60);
-        let computer = world.crash(5);
+        let computer = world.kill(5);
         world.pass(2_000);
-        world.crash(4);
+        world.kill(4);
         world.pass(2_000);
         join(&mut world, 4, needs_all);
         link_only(&mut world, &[]);
-        (1..=2).for_each(|id| drop(world.crash(id)));
+        world.kill_each(1..=2);
         world.pass(1_000);
-        world.start_with(Of::Raft(5), 5, settings(needs_all), computer);
+        world.start_on(5, computer);
         grant_once(&mut world, &[3, 4, 5]);
     }
 }
@@ -235,14 +218,12 @@ fn a_late_founder_takes_part_after_two_others_have_left() {
 
 /// Only node 1 has met the first disks of these founders, before the group began.
 fn erased_before_the_beginning(count: u8, needs_all: bool, erased: &[u8], seed: u8) -> World {
-    let (kind, mut world) = (Of::Raft(count), World::new(Elsewhere::Refuses));
-    let start =
-        |world: &mut World, id, computer| world.start_with(kind, id, settings(needs_all), computer);
-    erased.iter().chain(&[1]).for_each(|id| start(&mut world, *id, Computer::new(seed + id)));
+    let mut world = unfounded(count, needs_all);
+    erased.iter().chain(&[1]).for_each(|id| world.start_on(*id, Computer::new(seed + id)));
     world.pass(100);
-    let computer = world.crash(1);
-    (2..=count).for_each(|id| start(&mut world, id, Computer::new(seed + 10 + id)));
-    start(&mut world, 1, computer);
+    let computer = world.kill(1);
+    (2..=count).for_each(|id| world.start_on(id, Computer::new(seed + 10 + id)));
+    world.start_on(1, computer);
     world
 }
 
@@ -257,7 +238,7 @@ fn founders_that_were_erased_before_the_beginning_take_part_or_can_leave_and_joi
                     if world[*id].stopped.is_some()
                         || world[*id].server.raft().unwrap().commit().number() == 0
                     {
-                        world.crash(*id);
+                        world.kill(*id);
                         world.pass(1_000);
                         for _ in 0..2 {
                             ask_leader(&mut world, Ask::Leave { node: NodeId::new((*id).into()) });
@@ -278,18 +259,17 @@ fn founders_that_were_erased_before_the_beginning_take_part_or_can_leave_and_joi
 /// Node 1 has met only a first disk of node 2 that never took part. The second one is a member, and needs node 1.
 #[test]
 fn a_founder_goes_on_with_the_second_disk_of_another_after_all_have_restarted() {
-    let kind = Of::Raft(3);
-    let mut world = World::of(kind, 1..=2, Elsewhere::Refuses);
+    let mut world = World::of(Raft, 1..=2, Elsewhere::Refuses);
     world.pass(100);
-    let first = world.crash(1);
-    (2..=3).for_each(|id| world.start(kind, id, Computer::new(10 + id)));
+    let first = world.kill(1);
+    (2..=3).for_each(|id| world.start_on(id, Computer::new(10 + id)));
     world.pass(5_000);
     assert!(world.grants(world.leader(), 7, 1));
     world.pass(2_000);
-    world.crash(3);
-    let second = world.crash(2);
-    world.start(kind, 1, first);
-    world.start(kind, 2, second);
+    world.kill(3);
+    let second = world.kill(2);
+    world.start_on(1, first);
+    world.start_on(2, second);
     goes_on(&mut world, &[1, 2]);
 }
 
@@ -301,7 +281,7 @@ fn a_first_leader_takes_part_after_another_founder_was_replaced() {
         let first = super::cut_off_first_leader(&mut world, &[1, 2, 3, 4, 5]);
         world.pass(5_000);
         let lost = first % 5 + 1;
-        world.crash(lost);
+        world.kill(lost);
         world.pass(2_000);
         join(&mut world, lost, needs_all);
         goes_on(&mut world, &[1, 2, 3, 4, 5]);
@@ -317,7 +297,7 @@ fn a_first_leader_takes_part_after_another_founder_was_replaced() {
 fn three_of_five_go_on_although_one_is_not_in_the_roster() {
     for needs_all in [false, true] {
         let mut world = served_without_hearing_the_fifth(needs_all);
-        (3..=4).for_each(|id| drop(world.crash(id)));
+        world.kill_each(3..=4);
         world.pass(2_000);
         goes_on(&mut world, &[1, 2, 5]);
     }
@@ -337,7 +317,7 @@ fn a_second_disk_that_the_leader_refuses_takes_part_or_can_be_replaced() {
 fn three_of_five_go_on_after_crashes_alone() {
     let mut it = Trouble::new(0, 5, true);
     let run = |it: &mut Trouble, ids: &[u8], millis| {
-        (1..=5).for_each(|id| if ids.contains(&id) { it.start(id) } else { it.crash(id) });
+        (1..=5).for_each(|id| if ids.contains(&id) { it.start(id) } else { it.kill(id) });
         it.world.pass(millis);
     };
     for ids in [&[1, 2, 5][..], &[1, 2, 3, 4], &[3, 4, 5], &[], &[1, 2, 3, 4]] {
@@ -358,11 +338,11 @@ fn an_intact_founder_does_not_end_because_another_is_erased() {
     world.cut(3, 1..=2);
     world.pass(3_000);
     assert!(world.grants(world.leader(), 7, 1));
-    world.start(Of::Raft(3), 2, Computer::new(9));
+    world.start_on(2, Computer::new(9));
     link_only(&mut world, &[(2, 3)]);
     world.pass(1_000);
-    let (end, computer) = (world[3].stopped.clone(), world.crash(3));
-    world.start(Of::Raft(3), 3, computer);
+    let (end, computer) = (world[3].stopped.clone(), world.kill(3));
+    world.start_on(3, computer);
     goes_on(&mut world, &[1, 3]);
     assert_eq!(end, None, "and a restart has helped");
 }

@@ -1,7 +1,6 @@
 //! A node has normal requests for more groups than it has places.
 
-use super::rig::{ANN, BOB, Rig, baton, group};
-use crate::harness::{Computer, End};
+use super::{plan, start_lying};
 use quorate_host::server::Liar;
 use quorate_host::service::data::{Answer, Query};
 use quorate_host::service::either::Extended;
@@ -10,6 +9,9 @@ use quorate_host::sorted::SortedMap;
 use quorate_host::wire::diagnostics::{self, named_in};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
+use quorate_kit::simulated::hybrid_cluster::{baton, group};
+use quorate_kit::simulated::peers::open_and;
+use quorate_kit::simulated::{ANN, BOB, End, World};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,7 +23,7 @@ type Body = ReplyBody<(), Extended<lease::Answer, Answer>>;
 
 /// Idle groups on four nodes, and a client of node 1.
 struct Crowd {
-    rig: Rig,
+    world: World,
     groups: u64,
     client: End,
     /// Node 1 sends nothing in the groups from 1 to this number.
@@ -30,17 +32,19 @@ struct Crowd {
 
 impl Crowd {
     fn new(groups: u64) -> Self {
-        let (mut rig, muted) = (Rig::empty(4, 4), Arc::new(AtomicU64::new(0)));
+        let mut world = World::new(plan(4, 4));
+        let muted = Arc::new(AtomicU64::new(0));
         let last = Arc::clone(&muted);
         let mut liar: Option<Liar> = Some(Box::new(move |config, to, bytes| {
             let is_lost = (1..=last.load(Ordering::Relaxed)).contains(&config.node.group.id);
             Vec::from_iter((!is_lost).then(|| (to, bytes.to_vec())))
         }));
-        (1..=4).for_each(|id| rig.start_as(id, Computer::new(id), liar.take()));
-        rig.operate(1, |it| it.create(group(1), group(groups)).and_then(|_| it.await_all()))
+        (1..=4).for_each(|id| start_lying(&mut world, id, liar.take()));
+        world
+            .operate(1, |it| it.create(group(1), group(groups)).and_then(|_| it.await_all()))
             .unwrap();
-        rig.world.pass(3_000);
-        Self { client: rig.world.client(7_001), rig, groups, muted }
+        world.pass(3_000);
+        Self { client: world.client(1), world, groups, muted }
     }
 
     /// The first groups keep all places, and a read waits for each of the others.
@@ -62,7 +66,7 @@ impl Crowd {
     }
 
     fn replies_in(&mut self, millis: u64) -> SortedMap<u64, Body> {
-        self.rig.world.pass(millis);
+        self.world.pass(millis);
         let mut all = SortedMap::new();
         while let Some(it) = self.client.frame() {
             let Reply { number, body } = postcard::from_bytes(&it[frame::HEAD..]).unwrap();
@@ -76,7 +80,7 @@ impl Crowd {
     }
 
     fn awake(&self) -> u64 {
-        let all = (1..=self.groups).filter_map(|it| self.rig.world[1].server.raft_in(group(it)));
+        let all = (1..=self.groups).filter_map(|it| self.world[1].server.raft_in(group(it)));
         all.filter(|it| !it.is_quiesced()).count() as u64
     }
 }
@@ -86,8 +90,8 @@ fn groups_without_a_place_stay_quiesced_and_are_answered_once_others_are_done() 
     let mut it = Crowd::new(GROUPS);
     it.read(1..=GROUPS);
     for _ in 0..3 {
-        it.rig.world.jump(1);
-        it.rig.world.turn(1);
+        it.world.jump(1);
+        it.world.turn(1);
     }
     assert!((1..=PLACES).contains(&it.awake()), "{}", it.awake());
     assert_eq!(it.answers_in(20), GROUPS);
@@ -106,18 +110,18 @@ fn groups_that_get_no_answer_keep_their_places_for_one_timeout() {
 #[test]
 fn a_node_that_stops_answers_the_requests_that_wait() {
     let mut it = Crowd::stalled(GROUPS);
-    it.rig.world.stop(1);
+    it.world.stop(1);
     assert_eq!(it.replies_in(3_000).len(), GROUPS as usize);
-    assert_eq!(it.rig.world[1].stopped, Some(Ok(())));
+    assert_eq!(it.world[1].stopped, Some(Ok(())));
 }
 
 #[test]
 fn removed_groups_keep_no_places() {
     const GROUPS: u64 = 2 * PLACES + 1;
     let mut it = Crowd::stalled(GROUPS);
-    let began = it.rig.world.millis();
-    it.rig.operate(1, |it| it.remove(group(1), group(GROUPS - 1))).unwrap();
-    assert!(it.rig.world.millis() - began < 130);
+    let began = it.world.millis();
+    it.world.operate(1, |it| it.remove(group(1), group(GROUPS - 1))).unwrap();
+    assert!(it.world.millis() - began < 130);
     let all = it.replies_in(10);
     assert_eq!(all.len(), GROUPS as usize);
     assert!(matches!(all[&GROUPS], Body::Answer(_)));
@@ -130,9 +134,9 @@ fn a_refusal_is_not_taken_for_the_answer_to_a_question() {
     (0..1_024).for_each(|_| it.read(GROUPS..=GROUPS));
     assert!(matches!(it.replies_in(5)[&GROUPS], Body::Busy(_)));
     it.client.put(&diagnostics::request(group(GROUPS)).unwrap());
-    it.rig.world.pass(5);
+    it.world.pass(5);
     assert_eq!(named_in(it.client.take::<Reply<(), ()>>(Kind::Reply, group(GROUPS)).body), None);
-    assert_eq!(it.rig.figure(1, GROUPS, "council_view"), 0);
+    assert_eq!(it.world.figure_in(1, GROUPS, "council_view"), 0);
 }
 
 #[test]
@@ -140,11 +144,11 @@ fn a_follower_that_has_redirected_a_client_in_a_crowd_wakes_within_a_sweep() {
     const GROUPS: u64 = 140;
     let mut it = Crowd::new(GROUPS);
     for number in 1..=GROUPS {
-        it.client.put(&crate::harness::peers::open_and(group(number), 1, ())[0]);
+        it.client.put(&open_and(group(number), 1, ())[0]);
     }
     let (mut unwoken, mut at_first) = (Vec::from_iter(1..=GROUPS), 0);
     for step in 0..5_010 {
-        let world = &mut it.rig.world;
+        let world = &mut it.world;
         world.jump(1);
         world.turn(1);
         unwoken.retain(|it| world[1].server.raft_in(group(*it)).unwrap().is_quiesced());
@@ -157,12 +161,12 @@ fn a_follower_that_has_redirected_a_client_in_a_crowd_wakes_within_a_sweep() {
 
 #[test]
 fn a_step_of_the_clocks_reaches_more_groups_than_one_sweep_has() {
-    let rig = &mut Crowd::new(130).rig;
-    assert!(rig.acquires(ANN, 1) && rig.acquires(ANN, 130));
-    rig.world.pass(2_000);
-    rig.world.set_forward += crate::clock_steps::TWO_HOURS;
-    rig.world.pass(200);
-    (1..=4).for_each(|id| rig.restart(id));
-    rig.world.pass(5_000);
-    assert!(!rig.acquires(BOB, 1) && !rig.acquires(BOB, 130));
+    let world = &mut Crowd::new(130).world;
+    assert!(world.acquires(ANN, 1) && world.acquires(ANN, 130));
+    world.pass(2_000);
+    world.set_forward += crate::clock_steps::TWO_HOURS;
+    world.pass(200);
+    world.restart_each(1..=4);
+    world.pass(5_000);
+    assert!(!world.acquires(BOB, 1) && !world.acquires(BOB, 130));
 }

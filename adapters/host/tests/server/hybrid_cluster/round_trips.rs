@@ -1,12 +1,14 @@
 //! Timers that follow round trips end an overload, and do not delay a cluster that has none.
 
-use super::rig::{ANN, Response, Rig, WITHIN, Wires, acquire, group};
+use super::plan;
 use super::slow::SlowCluster;
-use crate::harness::files::Both;
 use quorate::raft::Raft;
 use quorate::time::Span;
 use quorate_host::client::group::SignedRequest;
 use quorate_host::wire::frame::{self, Kind};
+use quorate_kit::simulated::hybrid_cluster::{Response, WITHIN, acquire, group};
+use quorate_kit::simulated::programs::Both;
+use quorate_kit::simulated::{ANN, Wires, World};
 use serde::ser::{Serialize, SerializeTuple as _, Serializer};
 use std::rc::Rc;
 
@@ -24,9 +26,9 @@ impl Serialize for Items<'_> {
 }
 
 /// Nodes that answer a probe with what this returns for their id and its number.
-fn answering(answer: impl Fn(u8, u64) -> Option<u64> + 'static) -> Rig {
-    let mut rig = Rig::empty(5, 5);
-    rig.world.rewrites = Some(Rc::new(move |from, _, frame| {
+fn answering(answer: impl Fn(u8, u64) -> Option<u64> + 'static) -> World {
+    let mut world = World::new(plan(5, 5));
+    world.rewrites = Some(Rc::new(move |from, _, frame| {
         let Ok(mut body) = frame::body_of(&frame, Kind::Member, group(0)) else { return frame };
         let mut items = Vec::new();
         while let Ok((item, rest)) = postcard::take_from_bytes(body) {
@@ -40,45 +42,45 @@ fn answering(answer: impl Fn(u8, u64) -> Option<u64> + 'static) -> Rig {
         }
         frame::encode(Kind::Member, group(0), &Items(items)).unwrap()
     }));
-    rig
+    world
 }
 
 /// The milliseconds until each group has a leader on a running node.
 fn until_led(it: &mut SlowCluster, clients: u64) -> u64 {
-    let began = it.rig.world.millis();
-    while it.count(Raft::leads) < GROUPS && it.rig.world.millis() < began + 20_000 {
+    let began = it.world.millis();
+    while it.count(Raft::leads) < GROUPS && it.world.millis() < began + 20_000 {
         it.run(clients, 10);
     }
-    it.rig.world.millis() - began
+    it.world.millis() - began
 }
 
 /// The same after a crash of node 5.
 fn failover(it: &mut SlowCluster, clients: u64) -> u64 {
-    it.rig.world.crash(5);
+    it.world.kill(5);
     it.running = 4;
     assert!(it.count(Raft::leads) < GROUPS, "node 5 has led no group");
     until_led(it, clients)
 }
 
 /// Fast nodes that have just probed each other.
-fn busy(rig: Rig) -> SlowCluster {
-    let mut it = SlowCluster::on(rig, GROUPS, 60);
+fn busy(world: World) -> SlowCluster {
+    let mut it = SlowCluster::on(world, GROUPS, 60);
     it.run(GROUPS, 500);
     it
 }
 
 /// Sends one critical command to each of the first groups. Returns how many succeed.
 fn burst(it: &mut SlowCluster, groups: u64) -> u64 {
-    let (mut client, mut wires) = (it.rig.client(ANN, 1), Wires::default());
+    let (mut client, mut wires) = (it.world.signing_client(ANN, 1), Wires::default());
     for number in 1..=groups {
         let request =
             SignedRequest::<Response>::critical::<Both>(acquire(ANN, Span::secs(3_600))).unwrap();
-        client.ask(it.rig.world.now(), group(number), (request.kind, request.asked), WITHIN);
+        client.ask(it.world.now(), group(number), (request.kind, request.asked), WITHIN);
     }
     let mut ended = Vec::new();
     while ended.len() < groups as usize {
-        client.tick(it.rig.world.now());
-        wires.pump(&mut it.rig.world, &mut client);
+        client.tick(it.world.now());
+        wires.pump(&mut it.world, &mut client);
         it.run(0, 10);
         ended.extend(client.take_ended().values().map(Result::is_ok));
     }
@@ -111,11 +113,11 @@ fn an_overload_by_critical_commands_in_many_groups_ends() {
 /// The connections of node 1 break just before the groups quiesce, and with them the last probes.
 #[test]
 fn a_lost_probe_does_not_delay_a_later_failover() {
-    let mut it = busy(Rig::empty(5, 5));
+    let mut it = busy(World::new(plan(5, 5)));
     it.run(0, 30);
-    it.rig.world.cut(1, 2..=5);
+    it.world.cut(1, 2..=5);
     it.run(0, 100);
-    it.rig.world.cuts.clear();
+    it.world.cuts.clear();
     it.run(0, 2_500);
     let took = failover(&mut it, 0);
     assert!(took < 1_000, "{took} ms");
@@ -124,10 +126,10 @@ fn a_lost_probe_does_not_delay_a_later_failover() {
 /// Node 1 answers old probes when it resumes, and the next ten without delay.
 #[test]
 fn a_pause_of_one_node_does_not_delay_a_later_failover() {
-    let mut it = busy(Rig::empty(5, 5));
-    it.rig.world.suspended = Some(1);
+    let mut it = busy(World::new(plan(5, 5)));
+    it.world.suspended = Some(1);
     it.run(GROUPS, 1_000);
-    it.rig.world.suspended = None;
+    it.world.suspended = None;
     it.run(GROUPS, 500);
     let took = failover(&mut it, GROUPS);
     assert!(took < 800, "{took} ms");
@@ -151,7 +153,7 @@ fn a_node_that_ignores_probes_does_not_delay_a_failover() {
 #[test]
 fn an_overload_leaves_each_write_applied_once_and_the_timers_as_configured() {
     let is_stretched = |it: &Raft| it.config().election_timeout != Span::millis(150);
-    let mut it = busy(Rig::empty(5, 5));
+    let mut it = busy(World::new(plan(5, 5)));
     it.costs = [3_000; _];
     let mut failed = it.run(GROUPS, 4_000).failed;
     assert_eq!(it.count(is_stretched), GROUPS);

@@ -3,10 +3,7 @@
 use super::annex::{backup, nodes_with, restore_first};
 use super::batches::increment;
 use super::life::node;
-use super::rig::{ANN, BOB, Line, Response, Rig, WITHIN, Wires, group};
-use crate::harness::Computer;
-use crate::harness::computer::keys;
-use crate::harness::files::Both;
+use super::{plan, start_lying};
 use quorate::__private::certificates::Path;
 use quorate::data;
 use quorate::hlc::Stamp;
@@ -17,17 +14,22 @@ use quorate_host::__private::among_liars::Source;
 use quorate_host::__private::sign_under_one_root;
 use quorate_host::client::group::SignedRequest;
 use quorate_host::client::hybrid_cluster::Client;
-use quorate_host::group::{council, hybrid::Packet};
+use quorate_host::group::council;
+use quorate_host::group::hybrid::Packet;
 use quorate_host::server::Liar;
 use quorate_host::service::either::Extended;
 use quorate_host::signing::evidence::{Evidence, MemberKeys};
 use quorate_host::signing::{Accusation, Rejected, Roll, Signature, Signer, Verifier};
 use quorate_host::sorted::SortedMap;
+use quorate_kit::keys;
+use quorate_kit::simulated::hybrid_cluster::{Response, WITHIN, group};
+use quorate_kit::simulated::programs::Both;
+use quorate_kit::simulated::{ANN, BOB, Line, Wires, World};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 struct Load {
-    rig: Rig,
+    world: World,
     client: Client<Both>,
     wires: Wires,
     counts: SortedMap<GroupId, i64>,
@@ -36,14 +38,15 @@ struct Load {
 impl Load {
     /// Node 1 has this liar.
     fn new(nodes: u8, groups: u64, mut liar: Option<Liar>) -> Self {
-        let mut rig = Rig::empty(nodes, nodes);
-        (1..=nodes).for_each(|id| rig.start_as(id, Computer::new(id), liar.take()));
-        rig.operate(1, |it| it.create(group(1), group(groups)).and_then(|_| it.await_all()))
+        let mut world = World::new(plan(nodes, nodes));
+        (1..=nodes).for_each(|id| start_lying(&mut world, id, liar.take()));
+        world
+            .operate(1, |it| it.create(group(1), group(groups)).and_then(|_| it.await_all()))
             .unwrap();
-        rig.world.pass(3_000);
-        assert_eq!(rig.figure(1, 0, "rules "), 7);
+        world.pass(3_000);
+        assert_eq!(world.figure_in(1, 0, "rules "), 7);
         let counts = (1..=groups).map(|it| (group(it), 0)).collect();
-        Self { client: rig.client(ANN, 1), wires: Wires::default(), rig, counts }
+        Self { client: world.signing_client(ANN, 1), wires: Wires::default(), world, counts }
     }
 
     /// Keeps one command under way in each group, until each has counted to this number.
@@ -57,7 +60,7 @@ impl Load {
         let request = || SignedRequest::<Response>::critical::<Both>(increment()).unwrap();
         let (mut idle, mut asked) = (Vec::from_iter(self.counts.keys().copied()), SortedMap::new());
         while !(idle.is_empty() && asked.is_empty()) {
-            let now = self.rig.world.now();
+            let now = self.world.now();
             for group in idle.drain(..) {
                 asked.insert(
                     self.client.ask(now, group, (request().kind, request().asked), WITHIN),
@@ -65,7 +68,7 @@ impl Load {
                 );
             }
             meanwhile.take().into_iter().for_each(|it| it(self));
-            let line = &mut Line(&mut self.rig.world, &mut self.wires);
+            let line = &mut Line(&mut self.world, &mut self.wires);
             self.client.wait(line, now.mono.after(Span::millis(10)));
             for (ticket, outcome) in self.client.take_ended() {
                 let group = asked.remove(&ticket).unwrap();
@@ -82,7 +85,7 @@ impl Load {
 
     fn signatures(&mut self) -> [u64; 2] {
         ["signatures_made", "signatures_checked"]
-            .map(|name| (1..=5).map(|id| self.rig.figure(id, 0, name)).sum())
+            .map(|name| (1..=5).map(|id| self.world.figure_in(id, 0, name)).sum())
     }
 }
 
@@ -90,12 +93,12 @@ impl Load {
 fn a_critical_command_among_many_takes_at_most_twelve_signatures_and_checks() {
     const GROUPS: u64 = 48;
     let mut load = Load::new(5, GROUPS, None);
-    let began = load.rig.world.millis();
+    let began = load.world.millis();
     load.count_to(1);
-    let took = load.rig.world.millis() - began;
+    let took = load.world.millis() - began;
     assert!(took < 500, "{took} ms: primaries wait for reports that rules 6 do not have");
     // Meanwhile the groups raise their rules.
-    load.rig.world.pass(6_500);
+    load.world.pass(6_500);
     let before = load.signatures();
     load.count_to(5);
     let after = load.signatures();
@@ -107,68 +110,68 @@ fn a_critical_command_among_many_takes_at_most_twelve_signatures_and_checks() {
 fn certificates_with_shared_signatures_serve_view_changes_restarts_and_moves() {
     let mut load = Load::new(4, 12, None);
     load.count_to(2);
-    let away = load.rig.world.crash(4);
+    load.world.kill(4);
     load.count_to(6);
-    load.rig.start(4, away);
-    let away = load.rig.world.crash(3);
+    load.world.start(4);
+    load.world.kill(3);
     load.count_to(7);
-    load.rig.start(3, away);
-    (1..=4).for_each(|id| load.rig.restart(id));
+    load.world.start(3);
+    load.world.restart_each(1..=4);
     load.count_to(8);
-    load.rig.add(5).unwrap();
+    load.world.add_node(5).unwrap();
     load.count_to(9);
 }
 
 /// Something happens while node 1 waits for a job that has signed its drafts. Each command must take effect once.
-fn with_a_late_job(meanwhile: fn(&mut Rig)) {
+fn with_a_late_job(meanwhile: fn(&mut World)) {
     let mut load = Load::new(4, 16, None);
     load.count_to(1);
-    load.rig.world.pass(3_000);
-    load.count_with(3, |Load { rig, client, wires, .. }| {
-        wires.pump(&mut rig.world, client);
-        rig.world[1].holds = str::is_empty;
+    load.world.pass(3_000);
+    load.count_with(3, |Load { world, client, wires, .. }| {
+        wires.pump(world, client);
+        world[1].holds = str::is_empty;
         let is_signing = (0..50).any(|_| {
-            rig.world.pass(1);
-            wires.pump(&mut rig.world, client);
-            let node = &mut rig.world[1];
+            world.pass(1);
+            wires.pump(world, client);
+            let node = &mut world[1];
             let others = node.held.extract_if(.., |it| format!("{it:?}") != "Input(Signed)");
             node.event_loop.inputs.extend(others);
             !node.held.is_empty()
         });
         assert!(is_signing, "no job signs");
-        rig.world[1].holds = |_| false;
-        meanwhile(rig);
+        world[1].holds = |_| false;
+        meanwhile(world);
     });
-    (1..=3).for_each(|id| assert_eq!(load.rig.figure(id, 0, "nodes_accused"), 0));
+    (1..=3).for_each(|id| assert_eq!(load.world.figure_in(id, 0, "nodes_accused"), 0));
 }
 
 #[test]
 fn a_node_whose_signing_job_returns_late_completes_a_quorum() {
-    with_a_late_job(|rig| {
-        rig.world.crash(4);
-        rig.world.pass(3_000);
-        rig.world[1].release();
+    with_a_late_job(|world| {
+        world.kill(4);
+        world.pass(3_000);
+        world[1].release();
     });
 }
 
 #[test]
 fn a_node_stops_once_its_signing_job_has_returned() {
-    with_a_late_job(|rig| {
-        rig.world.stop(1);
-        rig.world.pass(1_000);
-        assert_eq!(rig.world[1].stopped, None);
-        rig.world[1].release();
-        rig.world.pass(20);
-        assert_eq!(rig.world[1].stopped, Some(Ok(())));
-        rig.restart(1);
+    with_a_late_job(|world| {
+        world.stop(1);
+        world.pass(1_000);
+        assert_eq!(world[1].stopped, None);
+        world[1].release();
+        world.pass(20);
+        assert_eq!(world[1].stopped, Some(Ok(())));
+        world.restart(1);
     });
 }
 
 #[test]
 fn a_signing_job_may_outlast_a_move() {
-    with_a_late_job(|rig| {
-        assert!(rig.add(5).unwrap() > 0);
-        rig.world[1].release();
+    with_a_late_job(|world| {
+        assert!(world.add_node(5).unwrap() > 0);
+        world[1].release();
     });
 }
 
@@ -279,33 +282,33 @@ fn k13_no_blank_leaves_a_node_and_a_restart_changes_no_view_change() {
     };
     let mut load = Load::new(4, 4, watch());
     load.count_to(2);
-    load.rig.world.crash(4);
-    load.count_with(3, |Load { rig, client, wires, .. }| {
+    load.world.kill(4);
+    load.count_with(3, |Load { world, client, wires, .. }| {
         for _ in 0..10_000 {
             if said.lock().unwrap().1 > 0 {
                 break;
             }
-            wires.pump(&mut rig.world, client);
-            rig.world.pass(1);
+            wires.pump(world, client);
+            world.pass(1);
         }
         assert!(said.lock().unwrap().1 > 0, "no view-change message has a path");
-        let computer = rig.world.crash(1);
-        rig.start_as(1, computer, watch());
+        world.kill(1);
+        start_lying(world, 1, watch());
     });
-    (1..=3).for_each(|id| assert_eq!(load.rig.figure(id, 0, "nodes_accused"), 0));
+    (1..=3).for_each(|id| assert_eq!(load.world.figure_in(id, 0, "nodes_accused"), 0));
 }
 
 #[test]
 fn shared_requests_whose_replies_are_lost_take_effect_once_across_a_move() {
     let mut load = Load::new(4, 4, None);
     load.count_to(2);
-    load.count_with(4, |Load { rig, client, wires, .. }| {
+    load.count_with(4, |Load { world, client, wires, .. }| {
         let frames = client.take_frames();
         let is_shared = |it: &[u8]| it[0] > 0 && it.ends_with(b"\xffshared\xff");
         assert!(frames.values().any(|it| it.windows(9).any(is_shared)));
-        wires.put(&mut rig.world, frames);
-        rig.world.pass(200);
-        assert!(rig.add(5).unwrap() > 0);
+        wires.put(world, frames);
+        world.pass(200);
+        assert!(world.add_node(5).unwrap() > 0);
         *wires = Wires::default();
     });
 }
@@ -328,27 +331,28 @@ fn with_paths(id: u8, groups: &'static [u64]) -> Option<Liar> {
 
 #[test]
 fn a_backup_with_paths_restores_its_group_and_that_of_the_directory_has_none() {
-    let mut rig = Rig::empty(7, 4);
+    let mut world = World::new(plan(7, 4));
     for id in 1..=7 {
-        rig.start_as(id, Computer::new(id), with_paths(id, if id == 2 { &[0, 1] } else { &[1] }));
+        start_lying(&mut world, id, with_paths(id, if id == 2 { &[0, 1] } else { &[1] }));
     }
-    rig.world.pass(3_000);
-    rig.operate(1, |it| it.create(group(1), group(1))).unwrap();
-    assert!(rig.acquires(ANN, 1));
-    assert!(!contains(&backup(&mut rig, 1, 0).state, &MARK));
-    rig.restart(2);
-    let nodes = nodes_with(&rig, 1);
-    let saved = backup(&mut rig, nodes[0], 1);
+    world.pass(3_000);
+    world.operate(1, |it| it.create(group(1), group(1))).unwrap();
+    assert!(world.acquires(ANN, 1));
+    assert!(!contains(&backup(&mut world, 1, 0).state, &MARK));
+    world.restart(2);
+    let nodes = nodes_with(&world, 1);
+    let saved = backup(&mut world, nodes[0], 1);
     assert!(contains(&saved.state, &MARK));
-    nodes[2..].iter().for_each(|id| drop(rig.world.crash(*id)));
-    restore_first(&mut rig, Source::Backup(&saved, None), &[node(nodes[2]), node(nodes[3])])
+    nodes[2..].iter().for_each(|id| drop(world.kill(*id)));
+    restore_first(&mut world, Source::Backup(&saved, None), &[node(nodes[2]), node(nodes[3])])
         .unwrap();
-    assert!(!rig.acquires(BOB, 1));
+    assert!(!world.acquires(BOB, 1));
 }
 
 #[test]
 fn k12_a_node_that_has_missed_rules_7_catches_up_and_completes_a_quorum() {
-    let (mut rig, is_deaf) = (Rig::empty(4, 4), Arc::new(AtomicBool::new(false)));
+    let mut world = World::new(plan(4, 4));
+    let is_deaf = Arc::new(AtomicBool::new(false));
     for id in 1..=4 {
         let is_deaf = Arc::clone(&is_deaf);
         let lossy: Liar = Box::new(move |config, to, bytes| {
@@ -361,16 +365,17 @@ fn k12_a_node_that_has_missed_rules_7_catches_up_and_completes_a_quorum() {
                 );
             vec![(if is_lost { to.without(Slot::new(3)) } else { to }, bytes.to_vec())]
         });
-        rig.start_as(id, Computer::new(id), Some(lossy));
+        start_lying(&mut world, id, Some(lossy));
     }
-    rig.operate(1, |it| it.create(group(1), group(4))).unwrap();
+    world.operate(1, |it| it.create(group(1), group(4))).unwrap();
     is_deaf.store(true, Ordering::Relaxed);
-    rig.world.pass(3_000);
+    world.pass(3_000);
     let counts = (1..=4).map(|it| (group(it), 0)).collect();
-    let mut load = Load { client: rig.client(ANN, 1), wires: Wires::default(), rig, counts };
+    let mut load =
+        Load { client: world.signing_client(ANN, 1), wires: Wires::default(), world, counts };
     load.count_to(2);
-    assert_eq!([1, 4].map(|id| load.rig.figure(id, 0, "rules ")), [7, 6]);
-    load.rig.world.crash(3);
+    assert_eq!([1, 4].map(|id| load.world.figure_in(id, 0, "rules ")), [7, 6]);
+    load.world.kill(3);
     is_deaf.store(false, Ordering::Relaxed);
     load.count_to(3);
 }

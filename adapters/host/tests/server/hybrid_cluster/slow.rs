@@ -1,7 +1,6 @@
 //! Nodes on which each message takes time, and clients that keep their groups busy.
 
-use super::rig::{Command, Response, Rig, baton, group};
-use crate::harness::{Computer, End};
+use super::plan;
 use quorate::client::{self, Client, Input, Outcome, Output, What};
 use quorate::id::ClientId;
 use quorate::raft::Raft;
@@ -9,6 +8,8 @@ use quorate::time::Span;
 use quorate::{Machine as _, data, replica};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
+use quorate_kit::simulated::hybrid_cluster::{Command, Response, baton, group};
+use quorate_kit::simulated::{End, World};
 use std::cell::Cell;
 use std::rc::Rc;
 
@@ -38,7 +39,7 @@ pub(super) struct Ended {
 }
 
 pub(super) struct SlowCluster {
-    pub(super) rig: Rig,
+    pub(super) world: World,
     groups: u64,
     /// The microseconds that a message of Raft takes at each end, for each node.
     pub(super) costs: [u64; NODES as usize],
@@ -58,26 +59,27 @@ pub(super) struct SlowCluster {
 impl SlowCluster {
     /// The groups are idle.
     pub(super) fn new(groups: u64, cost: u64) -> Self {
-        Self::on(Rig::empty(NODES, NODES), groups, cost)
+        Self::on(World::new(plan(NODES, NODES)), groups, cost)
     }
 
-    /// The same with the settings and the rewrites of a rig in which no node runs yet.
-    pub(super) fn on(mut rig: Rig, groups: u64, cost: u64) -> Self {
+    /// The same with the settings and the rewrites of a world in which no node runs yet.
+    pub(super) fn on(mut world: World, groups: u64, cost: u64) -> Self {
         let work = Rc::<[Cell<u64>; _]>::default();
-        let (counts, rewrite) = (Rc::clone(&work), rig.world.rewrites.take());
-        rig.world.rewrites = Some(Rc::new(move |from, to, frame| {
+        let (counts, rewrite) = (Rc::clone(&work), world.rewrites.take());
+        world.rewrites = Some(Rc::new(move |from, to, frame| {
             let more = work_in(&frame);
             [from, to].iter().for_each(|id| counts[usize::from(id - 1)].update(|it| it + more));
             rewrite.iter().fold(frame, |frame, it| it(from, to, frame))
         }));
-        (1..=NODES).for_each(|id| rig.start(id, Computer::new(id)));
-        rig.operate(1, |it| it.create(group(1), group(groups)).and_then(|_| it.await_all()))
+        world.start_founders();
+        world
+            .operate(1, |it| it.create(group(1), group(groups)).and_then(|_| it.await_all()))
             .unwrap();
-        rig.world.pass(3_000);
+        world.pass(3_000);
         work.iter().for_each(|it| it.set(0));
         Self {
-            connections: (1..=NODES).map(|id| rig.world.client(7_000 + u16::from(id))).collect(),
-            rig,
+            connections: (1..=NODES).map(|id| world.client(id)).collect(),
+            world,
             groups,
             costs: [cost; _],
             running: NODES,
@@ -91,7 +93,7 @@ impl SlowCluster {
 
     /// In how many groups a running member is so.
     pub(super) fn count(&self, is: impl Fn(&Raft) -> bool) -> u64 {
-        let member = |id: u8, number| self.rig.world[id].server.raft_in(group(number));
+        let member = |id: u8, number| self.world[id].server.raft_in(group(number));
         let has = |it: &u64| (1..=self.running).filter_map(|id| member(id, *it)).any(&is);
         (1..=self.groups).filter(has).count() as u64
     }
@@ -105,8 +107,8 @@ impl SlowCluster {
             self.clients.push(Client::new(config).unwrap());
         }
         for _ in 0..millis {
-            self.rig.world.jump(1);
-            let now = self.rig.world.now().mono;
+            self.world.jump(1);
+            let now = self.world.now().mono;
             for nth in 0..self.clients.len() {
                 match self.clients[nth].deadline() {
                     Some(at) if at <= now => self.step(nth, Input::Tick),
@@ -123,11 +125,11 @@ impl SlowCluster {
 
     /// What a node says in one turn leaves when the next one begins.
     fn turn(&mut self, node: u8) {
-        let (at, now) = (usize::from(node), 1_000 * self.rig.world.millis());
-        if now < self.busy_until[at] || self.rig.world.suspended == Some(node + 1) {
+        let (at, now) = (usize::from(node), 1_000 * self.world.millis());
+        if now < self.busy_until[at] || self.world.suspended == Some(node + 1) {
             return;
         }
-        self.rig.world.turn(node + 1);
+        self.world.turn(node + 1);
         self.busy_until[at] = now + self.work[at].take() * self.costs[at] / MESSAGE;
         while let Some(it) = self.connections[at].frame() {
             let Reply::<Response, ()> { number, body } =
@@ -152,7 +154,7 @@ impl SlowCluster {
 
     fn step(&mut self, nth: usize, input: Input<'_, (), i64>) {
         let mut out = Vec::new();
-        self.clients[nth].step(self.rig.world.now(), input, &mut out).unwrap();
+        self.clients[nth].step(self.world.now(), input, &mut out).unwrap();
         match out.pop() {
             Some(Output::Send { node, .. }) if node >= self.running => {
                 self.step(nth, Input::Unreachable { node });

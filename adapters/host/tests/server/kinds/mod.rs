@@ -1,16 +1,16 @@
 //! Runs each behaviour on all five kinds of node, and compares what they do with the table in `docs/kinds.md`.
 
 mod behaviours;
-mod nodes;
+mod client;
 
-use nodes::Kind;
+use quorate_kit::Kind;
 
 const PAGE: &str = include_str!("../../../../../docs/kinds.md");
 
 const COLUMNS: [(&str, Kind); 5] = [
     ("[Raft]", Kind::Raft),
     ("[hybrid]", Kind::Hybrid),
-    ("[PBFT]", Kind::Byzantine),
+    ("[PBFT]", Kind::Council),
     ("[cluster]", Kind::Cluster),
     ("[hybrid cluster]", Kind::HybridCluster),
 ];

@@ -1,11 +1,11 @@
 //! One application and one database, which act as another release on each node.
 #![allow(clippy::disallowed_types, reason = "their order must raise no alarm")]
 
-use crate::harness::CURRENT;
 use quorate::Position;
 use quorate::hlc::Stamp;
 use quorate_host::service::application::{Application, Class, Counter, Former};
 use quorate_host::service::database::{Commit, Database, Error, Note};
+use quorate_kit::simulated::CURRENT;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap, HashSet};

@@ -1,66 +1,50 @@
 //! Changes of the members beside faults, and beside changes without a quorum.
 
 use super::{
-    Client, State, add, adding, addition, ask, change, config, founded, join, of, prepare, present,
-    remove, request, start, sum_in,
+    Client, add, adding, addition, change, config, empty, founded, join, listing, prepare, present,
+    proof_at, remove, request, start, sum_in,
 };
-use crate::application::{Board, VISIT, board_of, submit, takes};
-use crate::harness::computer::keys;
-use crate::harness::files::{hybrid_file, parse_hybrid};
-use crate::harness::peers::open_and;
-use crate::harness::{Computer, Elsewhere, GROUP, World};
+use crate::application::{VISIT, merged_at, submit, takes};
 use quorate::group::OPERATOR;
 use quorate::id::{ClientId, NodeId};
 use quorate::rng::Rng;
 use quorate::rules::RulesNumber;
 use quorate_host::client::members::{KnownMembers, MemberChange};
-use quorate_host::config::{ServerConfig, settings::Settings};
 use quorate_host::group::hybrid::Generation;
-use quorate_host::server::Builder;
-use quorate_host::service::application::{Command, Hosted, MERGEABLE_BYTES, Response};
-use quorate_host::wire::diagnostics::GENERATION;
+use quorate_host::service::application::{Command, MERGEABLE_BYTES, Response};
 use quorate_host::wire::protocol::ReplyBody;
+use quorate_kit::shop::Command as Order;
+use quorate_kit::simulated::peers::open_and;
+use quorate_kit::simulated::{GROUP, Launch, Listed, World};
 use quorate_sim::__private::{few_or_all, is_thorough};
 
-/// Starts a node of a group with mergeable commands. Its critical ones are those of the other groups here.
-fn start_board(world: &mut World, id: u8, computer: Computer) {
-    let builder = Builder::<Hosted<Board>, _>::application(of(id));
-    let builder = if id > 4 { builder.joining("127.0.0.1:7001") } else { builder };
-    world.add(id, builder.open_on(&computer, world.now()).unwrap(), computer);
-}
-
 /// Four founders, and a fifth node that waits.
-fn board() -> World {
-    let mut world = World::new(Elsewhere::Refuses);
-    (1..=5).for_each(|id| start_board(&mut world, id, Computer::new(id)));
+fn with_fifth() -> World {
+    let mut world = empty();
+    world.start_each(1..=5);
     world.pass(3_000);
     world
 }
 
-fn leader(world: &World, ids: impl IntoIterator<Item = u8>) -> u8 {
-    ids.into_iter().find(|id| world[*id].server.raft().is_some_and(|it| it.leads())).unwrap()
-}
-
 #[test]
 fn a_removed_node_takes_no_change_that_the_group_would_never_merge() {
-    let mut world = board();
+    let mut world = with_fifth();
     change(&mut world, adding(5)).unwrap();
     remove(&mut world, 2).unwrap();
     world.pass(3_000);
     assert!(!takes(&mut world, 2, VISIT));
-    let computer = world.crash(2);
-    start_board(&mut world, 2, computer);
+    world.restart(2);
     world.pass(4_000);
     assert!(!takes(&mut world, 2, VISIT));
 }
 
 #[test]
 fn a_node_that_was_removed_while_it_was_away_finds_that_out() {
-    let mut world = board();
+    let mut world = with_fifth();
     change(&mut world, adding(5)).unwrap();
-    let away = world.crash(2);
+    world.kill(2);
     remove(&mut world, 2).unwrap();
-    start_board(&mut world, 2, away);
+    world.start(2);
     world.pass(11_000);
     assert!(!takes(&mut world, 2, VISIT));
     assert_eq!(world[2].said("no member any more"), 1);
@@ -69,29 +53,32 @@ fn a_node_that_was_removed_while_it_was_away_finds_that_out() {
 
 #[test]
 fn changes_without_a_quorum_are_merged_once_after_the_members_have_changed() {
-    let (mut world, length) = (board(), 2 * MERGEABLE_BYTES - 200);
-    let first = leader(&world, 1..=4);
+    let (mut world, length) = (with_fifth(), 2 * MERGEABLE_BYTES - 200);
+    let first = world.leader();
     assert!(takes(&mut world, first, VISIT));
     world.cut(3, [1, 2, 4, 5]);
     world.pass(4_000);
-    assert!(takes(&mut world, 3, VISIT) && takes(&mut world, 3, length as u32));
+    assert!(takes(&mut world, 3, VISIT) && takes(&mut world, 3, Order::Note(length)));
     change(&mut world, adding(5)).unwrap();
     world.cuts.clear();
     world.pass(16_000);
-    let next = leader(&world, 1..=5);
-    assert_eq!(board_of(&mut world, next), (3, length));
+    let next = world.leader();
+    assert_eq!(merged_at(&mut world, next), (3, length));
 }
 
 #[test]
 fn a_client_can_neither_skip_the_council_nor_raise_the_rules() {
-    let mut world = board();
-    let first = leader(&world, 1..=4);
-    assert_eq!(submit(&mut world, first, Command::Own(1)), ReplyBody::Done(Response::NotCertified));
+    let mut world = with_fifth();
+    let first = world.leader();
+    assert_eq!(
+        submit(&mut world, first, Command::Own(Order::Deliver(1))),
+        ReplyBody::Done(Response::NotCertified)
+    );
     let said = submit(&mut world, first, Command::RaiseRules(RulesNumber::NEWEST));
     assert!(!matches!(said, ReplyBody::Done(_)), "{said:?}");
     world.cut(3, [1, 2, 4]);
     world.pass(4_000);
-    assert!(!takes(&mut world, 3, 1) && takes(&mut world, 3, VISIT));
+    assert!(!takes(&mut world, 3, Order::Deliver(1)) && takes(&mut world, 3, VISIT));
     assert_eq!(add(&mut world, 10), 10);
 }
 
@@ -100,10 +87,10 @@ fn a_node_whose_write_fails_while_it_leaves_a_council_does_not_recover_itself() 
     let mut world = founded();
     request(&mut world, &mut KnownMembers::new(config(1)), &mut adding(5)).unwrap();
     world.pass(300);
-    let id = leader(&world, 1..=4);
+    let id = world.leader();
     world[id].holds = |it| it.contains("/node/");
     world[id].computer.state().fails = Some("/node/");
-    let client = world.client(7_000 + u16::from(id));
+    let client = world.client(id);
     client.put(&open_and(GROUP, 1, ())[0]);
     world.pass(1_000);
     assert_eq!((world[id].held.len(), &world[id].stopped), (1, &None));
@@ -121,38 +108,20 @@ fn a_node_that_trusts_only_the_present_members_keeps_the_proofs_for_those_that_t
         join(&mut world, new);
         remove(&mut world, old).unwrap();
     }
-    let file = [(2, 5), (3, 6), (4, 7)].into_iter().fold(hybrid_file(8, 4), |file, (old, new)| {
-        let table = |id| {
-            let (address, key) = (format!("127.0.0.1:700{id}"), keys(id).public());
-            format!(
-                "id = {id}\naddress = '{address}'\ncouncil = '127.0.0.1:710{id}'\nkey = '{key}'"
-            )
-        };
-        file.replace(&table(old), &table(new))
-    });
-    let own = format!(
-        "[[member]]\nid = 8\naddress = '127.0.0.1:7008'\ncouncil = '127.0.0.1:7108'\nkey = '{}'\n",
-        keys(8).public()
-    );
-    let eighth = |world: &mut World, computer: Computer| {
-        let config = Box::new(parse_hybrid(&(file.clone() + &own)));
-        let builder =
-            Builder::<State, _>::application(ServerConfig::Hybrid(config, Settings::default()));
-        let opened = builder.joining("127.0.0.1:7007").open_on(&computer, world.now());
-        world.add(8, opened.unwrap(), computer);
+    let eighth = |world: &mut World| {
+        let config = listing(8, &Listed::all([1, 5, 6, 7, 8]));
+        world.start_as(Launch { config, through: Some(7), ..world.launch(8) });
     };
-    eighth(&mut world, Computer::new(8));
+    eighth(&mut world);
     change(&mut world, adding(8)).unwrap();
-    let text = ask(&mut world, ":7008", GENERATION - 1).unwrap();
-    let byte = |at| u8::from_str_radix(&text[at..at + 2], 16).unwrap();
-    let bytes = Vec::from_iter((0..text.len()).step_by(2).map(byte));
+    let bytes = proof_at(&mut world, 8);
     let (_, earlier): (Generation, Vec<Generation>) = postcard::from_bytes(&bytes).unwrap();
     assert_eq!(Vec::from_iter(earlier.iter().map(Generation::number)), [1, 2, 3, 4, 5, 6]);
 
     // Its slot is not its place in its file. Every quorum needs it after its restart.
-    world.crash(5);
-    let computer = world.crash(8);
-    eighth(&mut world, computer);
+    world.kill(5);
+    world.kill(8);
+    eighth(&mut world);
     world.pass(2_000);
     assert_eq!(add(&mut world, 1), 1);
 }
@@ -185,12 +154,12 @@ fn survives(is_removal: bool, turns: usize, fault: fn(&mut World)) -> bool {
     println!("after {turns} turns");
     let fifth = || if is_removal { MemberChange::remove(NodeId::new(5)) } else { adding(5) };
     let (mut world, mut known) = (founded(), KnownMembers::new(config(1)));
-    start(&mut world, 5, Computer::new(5));
+    start(&mut world, 5);
     if is_removal {
         change(&mut world, adding(5)).unwrap();
     }
     assert_eq!(add(&mut world, 1), 1);
-    world.crash(4);
+    world.kill(4);
     world.pass(500);
     let asked = prepare(&mut world, &mut known, &mut fifth()).unwrap().unwrap();
     let mut operator = Client::new(&mut world, &known.config().council, OPERATOR, 0);
@@ -215,12 +184,12 @@ fn silence(world: &mut World) {
 }
 
 /// Cuts the power of these nodes for a second.
-fn restart<const N: usize>(world: &mut World, ids: [u8; N]) {
-    let computers = ids.map(|id| (id, world.crash(id)));
+fn restart(world: &mut World, ids: &[u8]) {
+    let computers = Vec::from_iter(ids.iter().map(|id| world.kill(*id)));
     world.pass(1_000);
-    for (id, computer) in computers {
-        computer.state().fails = None;
-        start(world, id, computer);
+    computers.iter().for_each(|it| it.state().fails = None);
+    for &id in ids {
+        if id > 4 { start(world, id) } else { world.start(id) }
     }
 }
 
@@ -228,14 +197,14 @@ fn restart<const N: usize>(world: &mut World, ids: [u8; N]) {
 fn fill_disk(world: &mut World) {
     world[2].computer.state().fails = Some("/data/");
     world.pass(1_000);
-    restart(world, [1, 2, 3, 5]);
+    restart(world, &[1, 2, 3, 5]);
 }
 
 /// Whether a node is removed or added, and the fault.
 type Case = (bool, fn(&mut World));
 
 const CASES: [Case; 4] =
-    [(false, silence), (true, silence), (false, |it| restart(it, [2, 3])), (false, fill_disk)];
+    [(false, silence), (true, silence), (false, |it| restart(it, &[2, 3])), (false, fill_disk)];
 /// A change takes at least so many turns.
 const TURNS: u64 = 20;
 

@@ -1,23 +1,22 @@
 //! Changes of the members at the same time, beyond the last slot, with old rules, and beside signed reads.
 
 use super::{
-    Client, State, add, adding, addition, ask, change, config, founded, generation, ids, join,
-    prepare, present, remove, request, start, sum_in,
+    Client, State, add, adding, addition, ask, change, config, empty, founded, generation, ids,
+    join, listing, prepare, present, remove, request, start, sum_in,
 };
-use crate::application::Seen;
-use crate::harness::computer::keys;
-use crate::harness::files::{Both, both, hybrid_file, parse_hybrid};
-use crate::harness::{Computer, Elsewhere, Of, World};
 use quorate::client::broadcast::{Kind, Outcome};
 use quorate::group::OPERATOR;
 use quorate::id::{ClientId, Members, NodeId};
 use quorate_host::client::members::{KnownMembers, MemberChange, NewMember};
 use quorate_host::client::signed::Call;
-use quorate_host::config::{ServerConfig, hybrid, settings::Settings};
+use quorate_host::config::ServerConfig;
 use quorate_host::group::hybrid::{Certified, MEMBERS_CHANGED, Rules};
-use quorate_host::server::Builder;
 use quorate_host::service::rules::Policy;
 use quorate_host::wire::frame::{self, value_of};
+use quorate_kit::Kind::Hybrid;
+use quorate_kit::shop::Summary;
+use quorate_kit::simulated::programs::Both;
+use quorate_kit::simulated::{Computer, Launch, Listed, World};
 use std::time::Duration;
 
 /// Two operators prepare their changes for the same members. The second request arrives while the first change is under way.
@@ -45,7 +44,7 @@ fn of_two_changes_at_once_the_second_is_checked_against_the_result_of_the_first(
     let said = sixth.unwrap_err();
     assert!(said.contains("no quorum"), "{said}");
 
-    start(&mut world, 5, Computer::new(5));
+    start(&mut world, 5);
     world.pass(2_000);
     let removing = |id| MemberChange::remove(NodeId::new(id));
     let [second, third] = at_once(&mut world, [removing(2), removing(3)]);
@@ -56,13 +55,10 @@ fn of_two_changes_at_once_the_second_is_checked_against_the_result_of_the_first(
 }
 
 /// The founders, and a node with an id of two digits. Clients have the keys with the low numbers.
-pub(super) fn late(id: u8) -> hybrid::Config {
-    let (port, key) = (7_000 + u16::from(id), keys(id + 100).public());
-    let file = hybrid_file(id, 4).replace(&format!(":700{id}'"), &format!(":{port}'"));
-    parse_hybrid(&format!(
-        "{file}[[member]]\nid = {id}\naddress = '127.0.0.1:{port}'\ncouncil = '127.0.0.1:{}'\nkey = '{key}'\n",
-        port + 100
-    ))
+pub(super) fn late(id: u8) -> ServerConfig {
+    let mut members = Listed::all(1..=4);
+    members.push(Listed { key: id + 100, ..Listed::of(id) });
+    listing(id, &members)
 }
 
 /// Replaces the oldest member so many times, with a critical command after each. The file of a new node has only the founders.
@@ -72,25 +68,26 @@ fn replace_members(count: usize) {
         (1..=4).chain((10..).filter(|it| !(100..=104).contains(it))).take(4 + count),
     );
     let start = |world: &mut World, id: u8, through: u8, computer: Computer| {
-        let mut settings = Settings::default();
-        settings.keys = Some(keys(id + 100));
-        let config = ServerConfig::Hybrid(Box::new(late(id)), settings);
-        let new = NewMember::of(&config).unwrap();
-        let builder = Builder::<State, _>::application(config)
-            .joining(&format!("127.0.0.1:{}", 7_000 + u16::from(through)));
-        world.add(id % 100, builder.open_on(&computer, world.now()).unwrap(), computer);
-        new
+        let launch = Launch {
+            id: id % 100,
+            config: late(id),
+            computer,
+            through: Some(through),
+            ..world.launch(1)
+        };
+        world.start_as(launch);
     };
     for (sum, nodes) in (1..).zip(ids.windows(5)) {
         let (old, new) = (nodes[0], nodes[4]);
-        let added = start(&mut world, new, nodes[3], Computer::new(new));
+        start(&mut world, new, nodes[3], Computer::new(new));
+        let added = NewMember::of(&late(new)).unwrap();
         for mut change in [MemberChange::add(added), MemberChange::remove(NodeId::new(old.into()))]
         {
             while request(&mut world, &mut known, &mut change).unwrap() {}
             world.pass(1_500);
         }
-        world.crash(old % 100);
-        let computer = world.crash(new % 100);
+        world.kill(old % 100);
+        let computer = world.kill(new % 100);
         start(&mut world, new, nodes[3], computer);
         // Every quorum needs the new node.
         world.suspended = Some(nodes[1] % 100);
@@ -115,37 +112,32 @@ fn a_hundred_members_are_replaced() {
 
 #[test]
 fn one_member_that_keeps_the_rules_keeps_the_members_until_it_is_started_without_that() {
-    let mut world = World::new(Elsewhere::Refuses);
-    (1..=3).for_each(|id| start(&mut world, id, Computer::new(id)));
-    let (mut keeps, computer) = (Settings::default(), Computer::new(4));
-    keeps.rules = Policy::Keep;
-    let builder =
-        Builder::<State, _>::application(ServerConfig::Hybrid(Box::new(config(4)), keeps));
-    world.add(4, builder.open_on(&computer, world.now()).unwrap(), computer);
+    let mut world = empty();
+    world.start_each(1..=3);
+    world.rules = Policy::Keep;
+    world.start(4);
+    world.rules = Policy::Raise;
     world.pass(3_000);
     assert_eq!(add(&mut world, 1), 1);
     let said = change(&mut world, adding(5)).unwrap_err();
     assert!(said.contains("has rules 1, and this change needs rules 4"), "{said}");
 
-    let computer = world.crash(4);
-    start(&mut world, 4, computer);
+    world.restart(4);
     join(&mut world, 5);
     // The new node replays a log that has begun with rules 1, and every quorum needs it.
-    world.crash(3);
+    world.kill(3);
     world.pass(2_000);
     assert_eq!(add(&mut world, 10), 11);
 }
 
 #[test]
 fn nodes_that_their_owner_restarts_take_a_member_that_their_files_lack() {
-    let mut world = World::running(Of::Hybrid);
+    let mut world = World::running(Hybrid);
     request(&mut world, &mut KnownMembers::new(config(1)), &mut adding(5)).unwrap();
     world.pass(1_000);
     for id in 1..=4 {
         assert_eq!(world[id].failure(), MEMBERS_CHANGED);
-        let computer = world.crash(id);
-        let builder = Builder::hybrid(config(id), Settings::default(), both()).mergeable();
-        world.add(id, builder.open_on(&computer, world.now()).unwrap(), computer);
+        world.restart(id);
     }
     world.pass(3_000);
     assert_eq!(generation(&mut world, 4), Some(1));
@@ -159,10 +151,10 @@ fn nodes_that_their_owner_restarts_take_a_member_that_their_files_lack() {
 }
 
 /// The sum that `f + 1` members sign, and how many milliseconds ago they say it was current.
-fn signed_read(world: &mut World) -> (u32, u64) {
+fn signed_read(world: &mut World) -> (i64, u64) {
     let council = present(world).config().council.clone();
     let mut it = Client::new(world, &council, ClientId::new(11), 11);
-    let asked = Certified::<Seen>::request(&(), 0).unwrap();
+    let asked = Certified::<Summary>::request(&None::<String>, 0).unwrap();
     assert!(it.caller.ask(world.now(), Kind::StaleRead, &asked, &mut it.calls));
     loop {
         match it.calls.pop().expect("the members answer at once") {
@@ -172,9 +164,9 @@ fn signed_read(world: &mut World) -> (u32, u64) {
                     .for_each(|end| end.send(frame::Kind::Request, council.group, &*request));
             }
             Call::Done(Outcome::Done(done)) => {
-                let read = Certified::<Seen>::of(done.at, &done.answer).unwrap();
+                let read = Certified::<Summary>::of(done.at, &done.answer).unwrap();
                 return (
-                    read.answer.0,
+                    read.answer.stock,
                     world.now().wall.unwrap().as_millis() - read.at.stamp.millis(),
                 );
             }
@@ -201,7 +193,7 @@ fn a_signed_read_is_as_old_as_its_epoch_also_after_a_change_of_the_members() {
     let before = world.millis();
     remove(&mut world, 2).unwrap();
     // Node 5 must sign too.
-    (3..=4).for_each(|id| drop(world.crash(id)));
+    world.kill_each(3..=4);
     let (sum, age) = signed_read(&mut world);
     assert!(sum == 1 && (1_500..=world.millis() - before).contains(&age), "{sum} {age}");
 }

@@ -2,17 +2,13 @@
 
 use super::limits::late;
 use super::{
-    Client, State, add, adding, ask, change, config, founded, generation, ids, join, of, request,
-    start,
+    Client, State, add, adding, ask, change, config, founded, generation, ids, join, request,
+    start, start_through,
 };
-use crate::harness::computer::keys;
-use crate::harness::files::{hybrid_file, parse_hybrid};
-use crate::harness::{Computer, Elsewhere, GROUP, World};
 use quorate::group::{Decree, OPERATOR};
 use quorate::id::{Members, NodeId, Slot};
 use quorate_host::__private::{WAITING, joining_through, replacing};
 use quorate_host::client::members::{KnownMembers, MemberChange, NewMember};
-use quorate_host::config::{ServerConfig, hybrid, settings::Settings};
 use quorate_host::group::council::Asked;
 use quorate_host::group::hybrid::Search;
 use quorate_host::server::Builder;
@@ -20,12 +16,13 @@ use quorate_host::storage::platform::Os;
 use quorate_host::wire::diagnostics::GENERATION;
 use quorate_host::wire::frame::Kind;
 use quorate_host::wire::protocol::{Reply, ReplyBody, Welcome};
+use quorate_kit::Kind::Hybrid;
+use quorate_kit::keys;
+use quorate_kit::simulated::{
+    Computer, Elsewhere, GROUP, Listed, Parts as _, World, group_listing, programs,
+};
 
 const LIAR: u16 = 7_009;
-
-fn serving(config: hybrid::Config) -> ServerConfig {
-    ServerConfig::Hybrid(Box::new(config), Settings::default())
-}
 
 /// What node 1 answers about its generation: the first line, and then the parts of the proof.
 fn proof(world: &mut World) -> Vec<String> {
@@ -49,9 +46,7 @@ fn a_liar_that_sends_a_long_proof_slowly_does_not_keep_a_newcomer_from_the_other
     let mut world = founded();
     change(&mut world, adding(5)).unwrap();
     world.elsewhere = Elsewhere::Answers;
-    let (builder, computer) = (Builder::<State, _>::application(of(5)), Computer::new(5));
-    let opened = builder.joining(&format!("127.0.0.1:{LIAR}")).open_on(&computer, world.now());
-    world.add(5, opened.unwrap(), computer);
+    start_through(&mut world, 5, 9);
     let (began, mut parts) = (world.millis(), 0);
     while world[5].server.raft().is_none() {
         assert!(world.millis() - began < 60_000, "it still listens to the liar, at part {parts}");
@@ -72,9 +67,7 @@ fn a_liar_that_repeats_true_proofs_does_not_lengthen_the_round_of_a_newcomer() {
     // The first and the last of these nodes have the same seat.
     let mut proofs = Vec::new();
     for id in 10..=38 {
-        let mut settings = Settings::default();
-        settings.keys = Some(keys(id + 100));
-        let new = NewMember::of(&ServerConfig::Hybrid(Box::new(late(id)), settings)).unwrap();
+        let new = NewMember::of(&late(id)).unwrap();
         let before = (id > 10).then(|| NodeId::new(u64::from(id) - 1));
         let mut step = replacing(MemberChange::add(new), before);
         while request(&mut world, &mut known, &mut step).unwrap() {}
@@ -88,7 +81,7 @@ fn a_liar_that_repeats_true_proofs_does_not_lengthen_the_round_of_a_newcomer() {
         proof[0] = format!("999 {}", proof[0].split_once(' ').unwrap().1);
     }
 
-    let (file, liar) = (late(60), format!("127.0.0.1:{LIAR}"));
+    let (file, liar) = (late(60).into_hybrid(), format!("127.0.0.1:{LIAR}"));
     let mut search = Search::new(&file, None).among(vec![liar.clone(), "127.0.0.1:7001".into()]);
     let rounds = Vec::from_iter(proofs.iter().cycle().take(8).map(|proof| {
         while search.next().0 == liar {
@@ -107,14 +100,8 @@ fn a_liar_that_repeats_true_proofs_does_not_lengthen_the_round_of_a_newcomer() {
 
 /// Five founders have removed node 2 by its slot. The file of node 6 has the present members, so its place there is the slot of node 5.
 fn waits_although_its_file_has_other_slots(names_ids: bool) {
-    let mut world = World::new(Elsewhere::Refuses);
-    for id in 1..=5 {
-        let builder = Builder::<State, _>::application(serving(parse_hybrid(&hybrid_file(id, 5))));
-        let computer = Computer::new(id);
-        world.add(id, builder.open_on(&computer, world.now()).unwrap(), computer);
-    }
-    world.pass(3_000);
-    let council = parse_hybrid(&hybrid_file(1, 5)).council;
+    let mut world = World::new(Hybrid.founders(5)).with_program(programs::shop).founded();
+    let council = world.config(1).into_council();
     let mut operator = Client::new(&mut world, &council, OPERATOR, 0);
     let members = Members::first(5).without(Slot::new(1));
     let asked = Asked::<_, ()>::Command(Decree::<u8>::Change { members });
@@ -127,16 +114,10 @@ fn waits_although_its_file_has_other_slots(names_ids: bool) {
         answers[0] = Vec::from_iter(answers[0].split(' ').take(3)).join(" ");
     }
 
-    let second = format!(
-        "[[member]]\nid = 2\naddress = '127.0.0.1:7002'\ncouncil = '127.0.0.1:7102'\nkey = '{}'\n",
-        keys(2).public()
-    );
     let folder = tempfile::tempdir().unwrap();
-    let file = hybrid_file(6, 6).replace(&second, "");
-    let file = hybrid::Config::parse("node.toml", &file, folder.path()).unwrap().unwrap();
-    let mut settings = Settings::default();
-    settings.keys = Some(keys(6));
-    let builder = Builder::<State, _>::application(ServerConfig::Hybrid(Box::new(file), settings));
+    let group = group_listing(&world.plan, &Listed::all([1, 3, 4, 5, 6]));
+    let config = group.node(6, folder.path().join("data")).keys(keys(6)).build().unwrap();
+    let builder = Builder::<State, _>::application(config);
     let builder = joining_through(builder, &[format!("127.0.0.1:{LIAR}")]);
     world.elsewhere = Elsewhere::Answers;
     world.add(6, builder.open_on(&Os, world.now()).unwrap(), Computer::new(6));
@@ -166,12 +147,12 @@ fn in_place_of(old: u64, new: u8) -> MemberChange {
 #[test]
 fn a_member_that_the_quorum_needs_is_replaced_only_by_a_node_that_runs() {
     let mut world = founded();
-    world.crash(3);
+    world.kill(3);
     let said = change(&mut world, in_place_of(2, 5)).unwrap_err();
     assert!(said.contains("no quorum"), "{said}");
-    start(&mut world, 5, Computer::new(5));
+    start(&mut world, 5);
     change(&mut world, in_place_of(2, 5)).unwrap();
-    world.crash(2);
+    world.kill(2);
     world.pass(3_000);
     assert_eq!(add(&mut world, 1), 1);
 }
@@ -181,7 +162,7 @@ fn a_member_that_the_quorum_needs_is_replaced_only_by_a_node_that_runs() {
 fn a_replacement_is_not_complete_while_the_replaced_node_is_a_member() {
     let mut world = founded();
     join(&mut world, 5);
-    world.crash(4);
+    world.kill(4);
     let outcome = change(&mut world, in_place_of(4, 5));
     let members = ids(&mut world);
     assert!(outcome.is_err() || members.iter().all(|it| it.0 != 4), "{members:?}");

@@ -3,10 +3,10 @@
 use super::{
     State, add, adding, ask, change, config, founded, generation, ids, join, remove, request, round,
 };
-use crate::harness::computer::keys;
 use quorate::id::NodeId;
 use quorate_host::client::members::{KnownMembers, MemberChange, NewMember};
 use quorate_host::wire::diagnostics::GENERATION;
+use quorate_kit::keys;
 use std::time::Duration;
 
 #[test]
@@ -57,7 +57,7 @@ fn no_member_is_removed_that_the_others_need_for_their_quorum() {
     let mut world = founded();
     (5..=7).for_each(|id| join(&mut world, id));
     // Seven members need five, and so do six.
-    (6..=7).for_each(|id| drop(world.crash(id)));
+    world.kill_each(6..=7);
     let said = remove(&mut world, 2).unwrap_err();
     assert!(said.contains("127.0.0.1:7006"), "{said}");
     remove(&mut world, 7).unwrap();

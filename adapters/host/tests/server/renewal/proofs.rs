@@ -1,25 +1,23 @@
 //! The proofs of earlier changes that a node keeps.
 
 use super::limits::late;
-use super::{State, adding, ask, change, config, founded, generation, join, of, remove, start};
-use crate::harness::computer::keys;
-use crate::harness::{Computer, Elsewhere, GROUP, World};
+use super::{
+    State, adding, change, config, founded, generation, join, proof_at, remove, start,
+    start_through,
+};
 use quorate::id::NodeId;
 use quorate_host::client::members::{MemberChange, NewMember};
-use quorate_host::config::{ServerConfig, settings::Settings};
 use quorate_host::group::hybrid::Generation;
-use quorate_host::server::Builder;
 use quorate_host::start::hybrid::{enter, has_entered};
 use quorate_host::wire::diagnostics::GENERATION;
 use quorate_host::wire::frame::Kind;
 use quorate_host::wire::protocol::{Reply, ReplyBody, Welcome};
+use quorate_kit::simulated::{Elsewhere, GROUP, Launch, World, port};
 use std::fmt::Write as _;
 
 /// The generation of a node, and the earlier ones.
 fn chain(world: &mut World, id: u8) -> (Generation, Vec<Generation>) {
-    let text = ask(world, &format!(":70{id:02}"), GENERATION - 1).unwrap();
-    let byte = |at| u8::from_str_radix(&text[at..at + 2], 16).unwrap();
-    let bytes = Vec::from_iter((0..text.len()).step_by(2).map(byte));
+    let bytes = proof_at(world, id);
     let (present, rest) = postcard::take_from_bytes(&bytes).unwrap();
     (present, postcard::from_bytes(rest).unwrap_or_default())
 }
@@ -27,6 +25,21 @@ fn chain(world: &mut World, id: u8) -> (Generation, Vec<Generation>) {
 /// Whether each earlier generation is one that the founders have signed.
 fn links(world: &mut World, id: u8) -> Vec<(u32, bool)> {
     chain(world, id).1.iter().map(|it| (it.number(), it.is_proved::<State>(&config(1)))).collect()
+}
+
+/// Node `liar` answers a newcomer with this proof of a generation.
+fn lie(world: &mut World, liar: u8, claimed: &Generation, proof: &[u8]) {
+    world.pass(100);
+    let first = format!("{} {} {}", claimed.number(), claimed.members().bits(), proof.len());
+    let mut text = String::new();
+    proof.iter().for_each(|it| write!(text, "{it:02x}").unwrap());
+    for (number, answer) in [(GENERATION, first), (GENERATION - 1, text)] {
+        let end = world.answer(port(liar));
+        end.send(Kind::Hello, GROUP, &Welcome::Here { node: NodeId::new(liar.into()) });
+        world.settle();
+        end.send(Kind::Reply, GROUP, &Reply::<(), ()> { number, body: ReplyBody::Busy(answer) });
+        world.settle();
+    }
 }
 
 #[test]
@@ -39,33 +52,18 @@ fn a_new_node_repairs_the_proofs_that_a_liar_has_given_it() {
     let (present, earlier) = chain(&mut world, 1);
     let mut bytes = postcard::to_stdvec(&(&present, &earlier[..1])).unwrap();
     *bytes.last_mut().unwrap() ^= 1;
-    let mut text = String::new();
-    bytes.iter().for_each(|it| write!(text, "{it:02x}").unwrap());
 
     world.elsewhere = Elsewhere::Answers;
-    let (builder, computer) = (Builder::<State, _>::application(of(6)), Computer::new(6));
-    world.add(
-        6,
-        builder.joining("127.0.0.1:7009").open_on(&computer, world.now()).unwrap(),
-        computer,
-    );
-    world.pass(100);
-    let first = format!("3 {} {}", present.members().bits(), bytes.len());
-    for (number, answer) in [(GENERATION, first), (GENERATION - 1, text)] {
-        let liar = world.answer(7_009);
-        liar.send(Kind::Hello, GROUP, &Welcome::Here { node: NodeId::new(9) });
-        world.settle();
-        liar.send(Kind::Reply, GROUP, &Reply::<(), ()> { number, body: ReplyBody::Busy(answer) });
-        world.settle();
-    }
+    start_through(&mut world, 6, 9);
+    lie(&mut world, 9, &present, &bytes);
     world.elsewhere = Elsewhere::Refuses;
     world.pass(2_000);
     assert_eq!(links(&mut world, 6), [(1, false)]);
 
     world.pass(10_000);
     assert_eq!(links(&mut world, 6), [(1, true), (2, true)]);
-    let computer = world.crash(6);
-    start(&mut world, 6, computer);
+    world.kill(6);
+    start(&mut world, 6);
     world.pass(2_000);
     assert_eq!(links(&mut world, 6), [(1, true), (2, true)]);
 }
@@ -89,28 +87,15 @@ fn the_tenth_member_repairs_the_proof_that_the_four_founders_have_signed() {
     let mut world = founded();
     (5..=7).for_each(|id| join(&mut world, id));
     (8..=9).for_each(|id| change(&mut world, adding(id)).unwrap());
-    let mut settings = Settings::default();
-    settings.keys = Some(keys(110));
-    let tenth = ServerConfig::Hybrid(Box::new(late(10)), settings);
+    let tenth = late(10);
     change(&mut world, MemberChange::add(NewMember::of(&tenth).unwrap())).unwrap();
     // The node that it asks leaves out all earlier proofs.
     let (present, _) = chain(&mut world, 1);
-    let (bytes, mut text) = (postcard::to_stdvec(&present).unwrap(), String::new());
-    bytes.iter().for_each(|it| write!(text, "{it:02x}").unwrap());
+    let bytes = postcard::to_stdvec(&present).unwrap();
 
     world.elsewhere = Elsewhere::Answers;
-    let (builder, computer) = (Builder::<State, _>::application(tenth), Computer::new(10));
-    let opened = builder.joining("127.0.0.1:7020").open_on(&computer, world.now());
-    world.add(10, opened.unwrap(), computer);
-    world.pass(100);
-    let first = format!("6 {} {}", present.members().bits(), bytes.len());
-    for (number, answer) in [(GENERATION, first), (GENERATION - 1, text)] {
-        let liar = world.answer(7_020);
-        liar.send(Kind::Hello, GROUP, &Welcome::Here { node: NodeId::new(20) });
-        world.settle();
-        liar.send(Kind::Reply, GROUP, &Reply::<(), ()> { number, body: ReplyBody::Busy(answer) });
-        world.settle();
-    }
+    world.start_as(Launch { config: tenth, through: Some(20), ..world.launch(10) });
+    lie(&mut world, 20, &present, &bytes);
     world.elsewhere = Elsewhere::Refuses;
     world.pass(2_000);
     assert_eq!(links(&mut world, 10), []);

@@ -1,29 +1,29 @@
 //! Changes of the members that could stop the group.
 
 use super::{
-    Client, State, add, adding, addition, change, config, founded, generation, join, of, prepare,
-    present, remove, request, start,
+    Client, State, add, adding, addition, change, config, empty, founded, generation, join,
+    listing, prepare, present, remove, request, start, with_wrong_keys,
 };
-use crate::harness::computer::keys;
-use crate::harness::files::{hybrid_file, parse_hybrid};
-use crate::harness::peers::open_and;
-use crate::harness::{Computer, Elsewhere, GROUP, World};
 use quorate::group::OPERATOR;
 use quorate::id::{ClientId, Members, NodeId, Slot};
 use quorate_host::client::members::{KnownMembers, MemberChange, NewMember};
-use quorate_host::config::{ServerConfig, settings::Settings};
 use quorate_host::group::council;
 use quorate_host::group::hybrid::Packet;
 use quorate_host::server::Builder;
 use quorate_host::wire::frame::Kind;
 use quorate_host::wire::protocol::{Reply, ReplyBody};
+use quorate_kit::keys;
+use quorate_kit::simulated::peers::open_and;
+use quorate_kit::simulated::{GROUP, Listed, Parts as _, World};
 use std::sync::{Arc, Mutex};
 
 #[test]
 fn an_operator_with_other_ids_of_the_founders_changes_nothing() {
     let mut world = founded();
-    let file = hybrid_file(1, 4).replace("id = 4\n", "id = 5\n");
-    let outcome = request(&mut world, &mut KnownMembers::new(parse_hybrid(&file)), &mut adding(6));
+    let mut members = Listed::all(1..=4);
+    members[3].id = 5;
+    let file = listing(1, &members).into_hybrid();
+    let outcome = request(&mut world, &mut KnownMembers::new(file), &mut adding(6));
     world.pass(1_500);
     assert!((1..=4).all(|id| world[id].stopped.is_none()));
     let said = outcome.unwrap_err();
@@ -34,8 +34,7 @@ fn an_operator_with_other_ids_of_the_founders_changes_nothing() {
 #[test]
 fn an_operator_with_another_key_of_a_founder_changes_nothing() {
     let mut world = founded();
-    let [right, wrong] = [4, 104].map(|it| keys(it).public().to_string());
-    let mut known = KnownMembers::new(parse_hybrid(&hybrid_file(1, 4).replace(&right, &wrong)));
+    let mut known = KnownMembers::new(listing(1, &with_wrong_keys(4, 4..=4)).into_hybrid());
     let asked = prepare(&mut world, &mut known, &mut adding(5)).unwrap().unwrap();
     let mut operator = Client::new(&mut world, &known.config().council, OPERATOR, 0);
     operator.begin(&world, &asked);
@@ -60,9 +59,9 @@ fn a_second_node_that_does_not_run_is_not_added() {
 #[test]
 fn a_member_that_is_down_is_replaced_only_by_a_node_that_runs_with_the_named_key() {
     let mut world = founded();
-    world.crash(4);
+    world.kill(4);
     assert!(change(&mut world, adding(5)).unwrap_err().contains("no quorum"));
-    start(&mut world, 5, Computer::new(5));
+    start(&mut world, 5);
     let other =
         NewMember::hybrid(NodeId::new(5), "127.0.0.1:7005", "127.0.0.1:7105", keys(9).public());
     let said = change(&mut world, MemberChange::add(other)).unwrap_err();
@@ -82,15 +81,8 @@ fn a_member_that_is_down_is_not_replaced_by_a_node_with_wrong_keys_of_the_member
 }
 
 fn refuses_wrong_keys(mut world: World, id: u8) {
-    world.crash(4);
-    let other = |file: String, id| {
-        file.replace(&keys(id).public().to_string(), &keys(id + 100).public().to_string())
-    };
-    let file = parse_hybrid(&(1..=4).fold(hybrid_file(id, id), other));
-    let new = ServerConfig::Hybrid(Box::new(file), Settings::default());
-    let (builder, computer) = (Builder::<State, _>::application(new), Computer::new(id));
-    let opened = builder.joining("127.0.0.1:7001").open_on(&computer, world.now());
-    world.add(id, opened.unwrap(), computer);
+    world.kill(4);
+    world.start_with(id, listing(id, &with_wrong_keys(id, 1..=4)));
     let outcome = change(&mut world, adding(id));
     assert!(outcome.as_ref().is_err_and(|it| it.contains("trusts too few")), "{outcome:?}");
     world.pass(3_000);
@@ -107,9 +99,9 @@ fn refuses_wrong_keys(mut world: World, id: u8) {
 
 #[test]
 fn a_node_that_waits_to_be_added_sends_clients_on() {
-    let mut world = World::new(Elsewhere::Refuses);
-    start(&mut world, 5, Computer::new(5));
-    let client = world.client(7_005);
+    let mut world = empty();
+    start(&mut world, 5);
+    let client = world.client(5);
     client.put(&open_and(GROUP, 1, ())[0]);
     world.settle();
     let reply: Reply<(), ()> = client.take(Kind::Reply, GROUP);
@@ -128,7 +120,8 @@ struct Losses {
 /// Only the leader and one follower have the entry from which the next epoch continues. That follower fails for good when it has
 /// reported, and the others get no entries for a second.
 fn goes_on_with_one_holder(is_removal: bool) {
-    let (mut world, losses) = (World::new(Elsewhere::Refuses), Arc::new(Mutex::new(None)));
+    let mut world = empty();
+    let losses = Arc::new(Mutex::new(None));
     for id in 1..=if is_removal { 5 } else { 4 } {
         let losses = Arc::clone(&losses);
         let network = move |to: Members, packet: Packet<_>| match (*losses.lock().unwrap(), &packet)
@@ -139,17 +132,15 @@ fn goes_on_with_one_holder(is_removal: bool) {
             (Some(it), Packet::Council(council::Packet::Request(_))) if it.silent == id => vec![],
             _ => vec![(to, packet)],
         };
-        let builder = Builder::<State, _>::application(of(id));
-        let builder = if id > 4 { builder.joining("127.0.0.1:7001") } else { builder };
-        let (builder, computer) =
-            (builder.lying_in_hybrid(Some(Box::new(network))), Computer::new(id));
-        world.add(id, builder.open_on(&computer, world.now()).unwrap(), computer);
+        world.start_built(id, |config| {
+            Builder::<State, _>::application(config).lying_in_hybrid(Some(Box::new(network)))
+        });
     }
     world.pass(3_000);
     if is_removal {
         change(&mut world, adding(5)).unwrap();
     } else {
-        start(&mut world, 5, Computer::new(5));
+        start(&mut world, 5);
     }
     assert_eq!(add(&mut world, 1), 1);
     world.pass(1_000);
@@ -165,14 +156,14 @@ fn goes_on_with_one_holder(is_removal: bool) {
 
     let holders = [leader, follower].map(|it| Slot::new(it - 1)).into_iter().collect();
     *losses.lock().unwrap() = Some(Losses { holders, silent });
-    let client = world.client(7_000 + u16::from(leader));
+    let client = world.client(leader);
     client.put(&open_and(GROUP, 1, ())[0]);
     world.pass(5);
     assert_eq!(request(&mut world, &mut known, &mut next), Ok(true));
     world.pass(20);
     let last = |id: u8| world[id].server.raft().unwrap().log().last().index;
     assert!(last(leader) > last(silent).next(), "the opening follows an entry that others lack");
-    world.crash(follower);
+    world.kill(follower);
     world.pass(1_000);
     *losses.lock().unwrap() = None;
     world.pass(30_000);

@@ -1,21 +1,16 @@
 //! A state machine whose commands have any size and any weight, in every kind of group.
 
-use crate::harness::files::{
-    cluster_config, council_config, hybrid_config, raft_config, raft_file,
-};
-use crate::harness::peers::open_and;
-use crate::harness::{Computer, Elsewhere, End, GROUP, Of, World};
-use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
+use quorate::codec::{Codec as _, Malformed, NoRoom, Sink, decode_all};
 use quorate::id::ClientId;
 use quorate::{Position, StateMachine, replica};
-use quorate_host::config::settings::Settings;
-use quorate_host::group::cluster::directory::{self, DIRECTORY};
-use quorate_host::server::{Builder, Listener, Server};
+use quorate_host::config::ServerConfig;
+use quorate_host::server::Builder;
 use quorate_host::service::Service;
 use quorate_host::service::codec::Serde;
-use quorate_host::start::StartError;
 use quorate_host::wire::frame::Kind;
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request, Status};
+use quorate_kit::Plan;
+use quorate_kit::simulated::{End, GROUP, Launch, Parts as _, World, programs};
 use serde::{Deserialize, Serialize};
 use std::cell::Cell;
 
@@ -92,131 +87,105 @@ impl Service for Store {
 
 pub(super) type Body = ReplyBody<String, (u64, String)>;
 
-pub(super) fn open(
-    (kind, id): (Of, u8),
-    limit: Option<usize>,
-    computer: &Computer,
-    now: quorate::time::Now,
-) -> Result<(Server, Vec<Listener>), StartError> {
-    let (mut settings, state) = (Settings::default(), Store::default());
-    settings.max_command_bytes = limit;
-    match kind {
-        Of::Raft(count) => Builder::raft(raft_config(&raft_file(id, count)), settings, state),
-        Of::Hybrid => Builder::hybrid(hybrid_config(id), settings, state),
-        Of::Placed(_) => unreachable!("no test has this kind"),
-        Of::Council => Builder::council(council_config(id), settings, state),
-        Of::Cluster(count) => {
-            let mut config = cluster_config(id, count);
-            config.max_command_bytes = limit;
-            Builder::cluster(config, Store::default)
-        }
-    }
-    .open_on(computer, now)
+fn open(launch: Launch) -> programs::Opened {
+    let state = Store::default;
+    launch.open(|config| match config {
+        ServerConfig::Raft(config, settings) => Builder::raft(config, settings, state()),
+        ServerConfig::Hybrid(config, settings) => Builder::hybrid(*config, settings, state()),
+        ServerConfig::Council(config, settings) => Builder::council(config, settings, state()),
+        ServerConfig::Cluster(config) => Builder::cluster(config, state),
+        _ => unreachable!("no test has this kind"),
+    })
 }
 
-/// The running nodes of a group.
-pub(super) struct Nodes {
-    pub(super) world: World,
-    kind: Of,
-    pub(super) ids: Vec<u8>,
-    clients: u64,
+/// Gives `max_command_bytes` to each node that starts from now on. No configuration has checked the value.
+pub(super) fn set_limit(world: &mut World, limit: Option<usize>) {
+    world.adjust(move |_, config| match config {
+        ServerConfig::Cluster(config) => config.max_command_bytes = limit,
+        other => other.settings().max_command_bytes = limit,
+    });
 }
 
-impl Nodes {
-    pub(super) fn new(kind: Of, limit: Option<usize>) -> Self {
-        let count = if let Of::Raft(count) | Of::Cluster(count) = kind { count } else { 4 };
-        let mut it = Self { world: World::new(Elsewhere::Refuses), kind, ids: vec![], clients: 1 };
-        (1..=count).for_each(|id| it.start(id, limit, Computer::new(id)));
-        it.world.pass(3_000);
-        if let Of::Cluster(_) = kind {
-            let create = directory::Command::Create { first: GROUP, last: GROUP };
-            let end = it.client(it.world.leader());
-            end.put(&open_and(DIRECTORY, 1, create).concat());
-            it.world.pass(2_000);
-        }
-        it
-    }
+/// No node runs yet.
+pub(super) fn with_store(plan: impl Into<Plan>, limit: Option<usize>) -> World {
+    let mut world = World::new(plan).with_program(open);
+    set_limit(&mut world, limit);
+    world
+}
 
-    pub(super) fn start(&mut self, id: u8, limit: Option<usize>, computer: Computer) {
-        let opened = open((self.kind, id), limit, &computer, self.world.now());
-        self.world.add(id, opened.unwrap(), computer);
-        self.ids.push(id);
+/// The founders of a group, or of a cluster with one group.
+pub(super) fn running(plan: impl Into<Plan>, limit: Option<usize>) -> World {
+    let mut world = with_store(plan, limit).founded();
+    if world.plan.kind.has_many() {
+        world.create(1, 1);
+        world.pass(1_000);
     }
+    world
+}
 
-    pub(super) fn crash(&mut self, id: u8) -> Computer {
-        self.ids.retain(|it| *it != id);
-        self.world.crash(id)
-    }
+/// Sends a frame, and waits for the reply.
+#[track_caller]
+pub(super) fn exchange(world: &mut World, end: &End, frame: &[u8]) -> Body {
+    end.put(frame);
+    world.pass(10);
+    body(end)
+}
 
-    pub(super) fn client(&mut self, id: u8) -> End {
-        self.world.client(7_000 + u16::from(id))
-    }
+pub(super) fn ask(world: &mut World, id: u8, ask: Ask<Put, (usize, String)>) -> Body {
+    let end = world.client(id);
+    exchange(world, &end, &Request { number: 1, ask }.encode(GROUP).unwrap())
+}
 
-    /// Sends a frame, and waits for the reply.
-    #[track_caller]
-    pub(super) fn exchange(&mut self, end: &End, frame: &[u8]) -> Body {
-        end.put(frame);
-        self.world.pass(10);
-        body(end)
-    }
+pub(super) fn status(world: &mut World, id: u8) -> Status {
+    let Body::Status(status) = ask(world, id, Ask::Status) else { panic!("no status") };
+    status
+}
 
-    pub(super) fn ask(&mut self, id: u8, ask: Ask<Put, (usize, String)>) -> Body {
-        let end = self.client(id);
-        self.exchange(&end, &Request { number: 1, ask }.encode(GROUP).unwrap())
-    }
-
-    pub(super) fn status(&mut self, id: u8) -> Status {
-        let Body::Status(status) = self.ask(id, Ask::Status) else { panic!("no status") };
-        status
-    }
-
-    pub(super) fn leader(&mut self) -> u8 {
-        for _ in 0..100 {
-            if let Some(id) =
-                self.ids.clone().into_iter().find(|it| self.status(*it).role == "leader")
-            {
-                return id;
-            }
-        }
-        panic!("no node leads");
-    }
-
-    pub(super) fn follower(&mut self) -> u8 {
-        let leader = self.leader();
-        *self.ids.iter().find(|it| **it != leader).unwrap()
-    }
-
-    /// Opens a session at the leader, and returns the frame of its first command.
-    pub(super) fn prepare(&mut self, command: Put) -> Vec<u8> {
-        self.clients += 1;
-        let (client, leader) = (ClientId::new(self.clients), self.leader());
-        assert_eq!(self.ask(leader, Ask::Submit(replica::Request::Open { client })), Body::Opened);
-        let ask = Ask::<_, ()>::Submit(replica::Request::Command { client, sequence: 1, command });
-        Request { number: u64::MAX >> 1, ask }.encode(GROUP).unwrap()
-    }
-
-    pub(super) fn submit(&mut self, command: Put) -> Body {
-        let (frame, leader) = (self.prepare(command), self.leader());
-        let end = self.client(leader);
-        self.exchange(&end, &frame)
-    }
-
-    /// The sum in the state of the group.
-    pub(super) fn sum(&mut self) -> u64 {
-        let leader = self.leader();
-        match self.ask(leader, Ask::Query((0, String::new()))) {
-            Body::Answer(answer) => answer.0,
-            other => panic!("{other:?}"),
+pub(super) fn find_leader(world: &mut World) -> u8 {
+    for _ in 0..100 {
+        if let Some(id) = world.live().into_iter().find(|it| status(world, *it).role == "leader") {
+            return id;
         }
     }
+    panic!("no node leads");
+}
 
-    /// Checks that a node has applied all that the leader has.
-    #[track_caller]
-    pub(super) fn has_caught_up(&mut self, id: u8) {
-        self.world.pass(3_000);
-        let leader = self.leader();
-        assert_eq!(self.status(id).applied, self.status(leader).last, "{:?}", self.kind);
+pub(super) fn follower(world: &mut World) -> u8 {
+    let leader = find_leader(world);
+    world.live().into_iter().find(|it| *it != leader).unwrap()
+}
+
+/// Opens a session at the leader, and returns the frame of its first command.
+pub(super) fn prepare(world: &mut World, command: Put) -> Vec<u8> {
+    let client = ClientId::new(world.millis());
+    let leader = find_leader(world);
+    assert_eq!(ask(world, leader, Ask::Submit(replica::Request::Open { client })), Body::Opened);
+    let ask = Ask::<_, ()>::Submit(replica::Request::Command { client, sequence: 1, command });
+    Request { number: u64::MAX >> 1, ask }.encode(GROUP).unwrap()
+}
+
+pub(super) fn submit(world: &mut World, command: Put) -> Body {
+    let frame = prepare(world, command);
+    let leader = find_leader(world);
+    let end = world.client(leader);
+    exchange(world, &end, &frame)
+}
+
+/// The sum in the state of the group.
+pub(super) fn sum(world: &mut World) -> u64 {
+    let leader = find_leader(world);
+    match ask(world, leader, Ask::Query((0, String::new()))) {
+        Body::Answer(answer) => answer.0,
+        other => panic!("{other:?}"),
     }
+}
+
+/// Checks that a node has applied all that the leader has.
+#[track_caller]
+pub(super) fn has_caught_up(world: &mut World, id: u8) {
+    world.pass(3_000);
+    let leader = find_leader(world);
+    assert_eq!(status(world, id).applied, status(world, leader).last, "{:?}", world.plan.kind);
 }
 
 #[track_caller]

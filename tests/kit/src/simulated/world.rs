@@ -1,104 +1,34 @@
-//! The simulator's event loop on a network and a clock that the test controls, byte by byte.
+//! The clock and the network of simulated nodes.
 
-mod cluster;
-pub(crate) mod computer;
-pub(crate) mod files;
-pub(crate) mod five;
-pub(crate) mod peers;
-pub(crate) mod pipe;
-
-pub(crate) use computer::Computer;
-pub(crate) use files::{Of, Placed};
-pub(crate) use pipe::End;
-
+use super::hybrid_cluster::Clients;
+use super::programs::{self, Opened};
+use super::{Computer, End, Launch, Node, pipe};
+use crate::Plan;
 use quorate::id::GroupId;
+use quorate::limits::Limits;
+use quorate::raft::Raft;
 use quorate::time::{Instant, Now, Wall};
-use quorate_host::config::settings::Settings;
-use quorate_host::server::{ConnectionId, Input, Listener, Output, Server};
+use quorate_host::config::ServerConfig;
+use quorate_host::server::Output;
+use quorate_host::service::rules::Policy;
 use quorate_host::sorted::SortedMap;
 use quorate_host::stream::Stream;
-use quorate_sim::__private::EventLoop;
 use std::cell::Cell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
 
-pub(crate) const GROUP: GroupId = GroupId::new(1);
 const REMOTE: ([u8; 4], u16) = ([127, 0, 0, 1], 50_000);
 
 thread_local! {
-    /// The node that has had the last turn. So one type can act as another program on each node.
-    pub(crate) static CURRENT: Cell<u8> = const { Cell::new(0) };
-}
-
-pub(crate) struct Node {
-    pub(crate) event_loop: EventLoop<End>,
-    pub(crate) computer: Computer,
-    /// The node to which each connection leads that this one has opened.
-    targets: BTreeMap<ConnectionId, u8>,
-    /// Says by what a job has [touched](computer::State::touched) whether its result is held back.
-    pub(crate) holds: fn(&str) -> bool,
-    pub(crate) held: Vec<Input>,
-    /// How often the server has said that the listeners go on.
-    pub(crate) accepts: usize,
-    /// By how many milliseconds its civil clock is ahead of the others.
-    pub(crate) clock_ahead: u64,
-}
-
-impl Deref for Node {
-    type Target = EventLoop<End>;
-
-    fn deref(&self) -> &Self::Target {
-        &self.event_loop
-    }
-}
-
-impl DerefMut for Node {
-    fn deref_mut(&mut self) -> &mut Self::Target {
-        &mut self.event_loop
-    }
-}
-
-impl Node {
-    /// Passes on the results that were held back, and holds no more.
-    pub(crate) fn release(&mut self) {
-        self.holds = |_| false;
-        self.event_loop.inputs.append(&mut self.held);
-    }
-
-    pub(crate) fn sockets(&self) -> usize {
-        self.streams.len()
-    }
-
-    /// Why the node has stopped by itself.
-    #[track_caller]
-    pub(crate) fn failure(&self) -> String {
-        self.stopped.clone().expect("it has stopped").unwrap_err().0
-    }
-
-    /// Returns whether anything has moved.
-    fn exchange(&mut self) -> bool {
-        let mut has_moved = false;
-        let EventLoop { streams, ready, .. } = &mut self.event_loop;
-        ready.extend(
-            streams.iter().filter(|(_, it)| !it.1.is_idle || !it.1.is_calm()).map(|it| *it.0),
-        );
-        self.event_loop.exchange(|stream, end, inputs| {
-            let before = (end.moved, inputs.len());
-            let has_more = stream.exchange(end, inputs);
-            has_moved |= has_more || end.moved != before.0;
-            end.is_idle = (end.moved, inputs.len()) == before && end.is_calm();
-            has_more
-        });
-        has_moved
-    }
+    /// The node that has been opened last, or has had the last turn. So one type can act as another program on each node.
+    pub static CURRENT: Cell<u8> = const { Cell::new(0) };
 }
 
 /// What becomes of a connection to an address at which no node runs.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Elsewhere {
+pub enum Elsewhere {
     Refuses,
     Hangs,
     /// The test gets the other end.
@@ -107,28 +37,41 @@ pub(crate) enum Elsewhere {
 
 /// Takes the sender, the receiver and a frame.
 type Rewrite = Rc<dyn Fn(u8, u8, Vec<u8>) -> Vec<u8>>;
+type Adjust = Rc<dyn Fn(u8, &mut ServerConfig)>;
 
-pub(crate) struct World {
+pub struct World {
+    /// This and the next four fields count for each node that starts from now on.
+    pub plan: Plan,
+    pub rules: Policy,
+    /// The node through which others join. By default a hybrid node asks node 1, and a node of a cluster knows the first ten.
+    pub through: Option<u8>,
+    pub(super) program: Rc<dyn Fn(Launch) -> Opened>,
+    pub(super) adjust: Adjust,
+    /// Changes the limits on each computer that the world makes.
+    pub limits: fn(Limits) -> Limits,
+    /// The computer on which each node runs, or has run last.
+    pub(super) computers: SortedMap<u8, Computer>,
+    pub(super) clients: Clients,
     /// The time in microseconds.
     micros: u64,
     /// By how many milliseconds all civil clocks were set forward.
-    pub(crate) set_forward: u64,
-    nodes: SortedMap<u8, Node>,
-    pub(crate) elsewhere: Elsewhere,
+    pub set_forward: u64,
+    pub(super) nodes: SortedMap<u8, Node>,
+    pub elsewhere: Elsewhere,
     /// How long bytes take from one node to another.
-    pub(crate) delay_ms: usize,
+    pub delay_ms: usize,
     /// A node that does nothing for now.
-    pub(crate) suspended: Option<u8>,
+    pub suspended: Option<u8>,
     /// A node that receives no frame with these bytes, as if its program did not know them.
-    pub(crate) loses: Option<(u8, &'static [u8])>,
+    pub loses: Option<(u8, &'static [u8])>,
     /// Changes the frames on the connections that nodes open from now on.
-    pub(crate) rewrites: Option<Rewrite>,
+    pub rewrites: Option<Rewrite>,
     /// The first node of each pair cannot connect to the second.
-    pub(crate) cuts: BTreeSet<(u8, u8)>,
+    pub cuts: BTreeSet<(u8, u8)>,
     /// The time in milliseconds and the port of each attempt to connect.
-    pub(crate) attempts: Vec<(u64, u16)>,
+    pub attempts: Vec<(u64, u16)>,
     /// The other ends of connections that the test answers, or that hang.
-    pub(crate) dialed: Vec<(u16, End)>,
+    pub dialed: Vec<(u16, End)>,
 }
 
 impl std::ops::Index<u8> for World {
@@ -146,83 +89,43 @@ impl std::ops::IndexMut<u8> for World {
 }
 
 impl World {
-    pub(crate) fn new(elsewhere: Elsewhere) -> Self {
-        let (nodes, cuts, attempts, dialed) = Default::default();
+    /// No node runs yet.
+    pub fn new(plan: impl Into<Plan>) -> Self {
         Self {
+            plan: plan.into(),
+            rules: Policy::default(),
+            through: None,
+            program: Rc::new(programs::leases),
+            adjust: Rc::new(|_, _| {}),
+            limits: |it| it,
+            computers: SortedMap::new(),
+            clients: Clients::default(),
             micros: 0,
             set_forward: 0,
-            nodes,
-            elsewhere,
+            nodes: SortedMap::new(),
+            elsewhere: Elsewhere::Refuses,
             delay_ms: 0,
             suspended: None,
             loses: None,
             rewrites: None,
-            cuts,
-            attempts,
-            dialed,
+            cuts: BTreeSet::new(),
+            attempts: Vec::new(),
+            dialed: Vec::new(),
         }
     }
 
-    /// These nodes, which have not taken a step yet.
-    pub(crate) fn of(kind: Of, ids: impl IntoIterator<Item = u8>, elsewhere: Elsewhere) -> Self {
-        let mut it = Self::new(elsewhere);
-        ids.into_iter().for_each(|id| it.start(kind, id, Computer::new(id)));
-        it
-    }
-
-    /// A group whose nodes have run for long enough to have a leader.
-    pub(crate) fn running(kind: Of) -> Self {
-        let count = match kind {
-            Of::Raft(count) | Of::Cluster(count) | Of::Placed(Placed { founders: count, .. }) => {
-                count
-            }
-            Of::Council | Of::Hybrid => 4,
-        };
-        let mut it = Self::of(kind, 1..=count, Elsewhere::Refuses);
-        it.pass(3_000);
-        it
-    }
-
-    pub(crate) fn now(&self) -> Now {
+    pub fn now(&self) -> Now {
         let wall =
             Wall::from_micros(1_800_000_000_000_000 + self.micros + 1_000 * self.set_forward);
         Now::both(Instant::from_micros(1_000_000 + self.micros), wall)
     }
 
-    pub(crate) const fn millis(&self) -> u64 {
+    pub const fn millis(&self) -> u64 {
         self.micros / 1_000
     }
 
-    pub(crate) fn start(&mut self, kind: Of, id: u8, computer: Computer) {
-        self.start_with(kind, id, Settings::default(), computer);
-    }
-
-    pub(crate) fn start_with(&mut self, kind: Of, id: u8, settings: Settings, computer: Computer) {
-        self.add(id, files::open((kind, id), settings, &computer, self.now()).unwrap(), computer);
-    }
-
-    pub(crate) fn add(&mut self, id: u8, opened: (Server, Vec<Listener>), computer: Computer) {
-        let node = Node {
-            event_loop: EventLoop::new(opened),
-            computer,
-            targets: BTreeMap::new(),
-            holds: |_| false,
-            held: Vec::new(),
-            accepts: 0,
-            clock_ahead: 0,
-        };
-        self.nodes.insert(id, node);
-    }
-
-    /// Cuts the power of a node.
-    pub(crate) fn crash(&mut self, id: u8) -> Computer {
-        let computer = self.nodes.remove(&id).unwrap().computer;
-        computer.lose_power();
-        computer
-    }
-
     /// Breaks the connections that `from` has opened to `to`, and refuses new ones. Bytes that were sent still arrive.
-    pub(crate) fn cut_one_way(&mut self, from: u8, to: u8) {
+    pub fn cut_one_way(&mut self, from: u8, to: u8) {
         self.cuts.insert((from, to));
         let Some(Node { event_loop, targets, .. }) = self.nodes.get_mut(&from) else { return };
         let broken = event_loop.streams.iter_mut().filter(|it| targets.get(it.0) == Some(&to));
@@ -230,7 +133,7 @@ impl World {
     }
 
     /// Sends a frame in the name of a node, on its connection to another one.
-    pub(crate) fn inject(&mut self, from: u8, to: u8, frame: &[u8]) {
+    pub fn inject(&mut self, from: u8, to: u8, frame: &[u8]) {
         let node = &self[from];
         let open = node.streams.iter().find(|it| node.targets.get(it.0) == Some(&to));
         open.expect("the nodes are connected").1.1.put(frame);
@@ -238,7 +141,7 @@ impl World {
     }
 
     /// Separates a node from these others.
-    pub(crate) fn cut(&mut self, id: u8, others: impl IntoIterator<Item = u8>) {
+    pub fn cut(&mut self, id: u8, others: impl IntoIterator<Item = u8>) {
         for other in others {
             self.cut_one_way(id, other);
             self.cut_one_way(other, id);
@@ -246,30 +149,50 @@ impl World {
     }
 
     /// How many bytes have moved through the connections that are open.
-    pub(crate) fn traffic(&self) -> usize {
+    pub fn traffic(&self) -> usize {
         self.nodes.values().flat_map(|it| it.streams.values()).map(|it| it.1.moved).sum()
     }
 
-    pub(crate) fn stop(&mut self, id: u8) {
-        self[id].inputs.push(Input::stop());
-        self.settle();
+    /// The member of Raft that a node has in a group. `None` also if the node is down.
+    pub fn raft(&self, id: u8, group: GroupId) -> Option<&Raft> {
+        let server = &self.nodes.get(&id)?.server;
+        if self.plan.kind.has_many() { server.raft_in(group) } else { server.raft() }
     }
 
-    pub(crate) fn leader(&self) -> u8 {
-        let leads =
-            |it: &Node| it.stopped.is_none() && it.server.raft().is_some_and(|it| it.leads());
-        *self.nodes.iter().find(|it| leads(it.1)).expect("there is a leader").0
+    /// The running nodes that believe that they lead a group.
+    pub fn leaders(&self, group: GroupId) -> Vec<u8> {
+        let leads = |id: &u8| self.raft(*id, group).is_some_and(Raft::leads);
+        self.live().into_iter().filter(leads).collect()
+    }
+
+    pub fn leader_in(&self, group: GroupId) -> Option<u8> {
+        self.leaders(group).first().copied()
+    }
+
+    /// The leader of the only group, or of a cluster's directory.
+    #[track_caller]
+    pub fn leader(&self) -> u8 {
+        self.leader_in(GroupId::ZERO).expect("there is a leader")
+    }
+
+    /// The last lines in the log of each node that has power, for the message of a failure.
+    pub fn logs(&self) -> String {
+        let told = |(id, node): (&u8, &Node)| {
+            let last = &node.log[node.log.len().saturating_sub(6)..];
+            format!("\nnode {id}: {:?} {last:#?}", node.stopped)
+        };
+        self.nodes.iter().map(told).collect()
     }
 
     /// Connects to a port, if a node listens there. The node has not taken a step since.
-    pub(crate) fn try_connect(&mut self, port: u16) -> Option<End> {
+    pub fn try_connect(&mut self, port: u16) -> Option<End> {
         let node = self.nodes.get_mut(&((port % 100) as u8)).filter(|it| it.stopped.is_none())?;
         let suffix = format!(":{port}");
         let (near, far) = pipe::pipe();
         node.accept(|it| it.ends_with(&suffix), REMOTE.into(), far).map(|_| near)
     }
 
-    pub(crate) fn connect(&mut self, port: u16) -> End {
+    pub fn connect(&mut self, port: u16) -> End {
         let end = self.try_connect(port).expect("a node listens");
         self.settle();
         end
@@ -277,18 +200,18 @@ impl World {
 
     /// The other end of the newest connection to this port.
     #[track_caller]
-    pub(crate) fn answer(&mut self, port: u16) -> End {
+    pub fn answer(&mut self, port: u16) -> End {
         let newest = self.dialed.iter().rposition(|it| it.0 == port);
         self.dialed.remove(newest.expect("the node has connected")).1
     }
 
     /// When nodes have tried to connect to this port.
-    pub(crate) fn attempts_on(&self, port: u16) -> Vec<u64> {
+    pub fn attempts_on(&self, port: u16) -> Vec<u64> {
         self.attempts.iter().filter(|it| it.1 == port).map(|it| it.0).collect()
     }
 
     /// Lets time pass, and steps each server only when it has inputs or at its deadline.
-    pub(crate) fn pass(&mut self, millis: u64) {
+    pub fn pass(&mut self, millis: u64) {
         if self.delay_ms == 0 {
             return self.pass_at_once(millis);
         }
@@ -311,12 +234,12 @@ impl World {
     }
 
     /// Lets time pass without a step, as if the process were suspended.
-    pub(crate) const fn jump(&mut self, millis: u64) {
+    pub const fn jump(&mut self, millis: u64) {
         self.micros += millis * 1_000;
     }
 
     /// Runs until nothing is left to do at this time.
-    pub(crate) fn settle(&mut self) {
+    pub fn settle(&mut self) {
         let ids =
             Vec::from_iter(self.nodes.keys().copied().filter(|it| self.suspended != Some(*it)));
         for _ in 0..20_000 {
@@ -328,12 +251,13 @@ impl World {
     }
 
     /// Moves the bytes of a node, and steps it once if it has a reason. Returns whether anything has happened.
-    pub(crate) fn turn(&mut self, id: u8) -> bool {
+    pub fn turn(&mut self, id: u8) -> bool {
         CURRENT.set(id);
         if let Some((_, part)) = self.loses.filter(|it| it.0 == id) {
             self[id].streams.values().for_each(|it| it.1.lose(part));
         }
-        let (now, node) = (self.now(), &mut self[id]);
+        let now = self.now();
+        let node = &mut self[id];
         if node.stopped.is_some() {
             return false;
         }

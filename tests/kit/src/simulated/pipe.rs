@@ -24,13 +24,13 @@ struct Way {
 }
 
 /// One end, which never blocks. Dropping it closes the connection.
-pub(crate) struct End {
+pub struct End {
     incoming: Rc<RefCell<Way>>,
     outgoing: Rc<RefCell<Way>>,
     /// How many bytes this end has read and written.
-    pub(crate) moved: usize,
+    pub moved: usize,
     /// Whether the stream at this end has found nothing to do.
-    pub(crate) is_idle: bool,
+    pub is_idle: bool,
     /// What changes each frame that is written, and the bytes that are no whole frame yet.
     rewrite: Option<(Rewrite, VecDeque<u8>)>,
 }
@@ -42,8 +42,9 @@ fn take_frame(bytes: &mut VecDeque<u8>) -> Option<Vec<u8>> {
     (length <= bytes.len()).then(|| bytes.drain(..length).collect())
 }
 
-pub(crate) fn pipe() -> (End, End) {
-    let (one, other) = (Rc::<RefCell<Way>>::default(), Rc::<RefCell<Way>>::default());
+pub(super) fn pipe() -> (End, End) {
+    let one = Rc::<RefCell<Way>>::default();
+    let other = Rc::<RefCell<Way>>::default();
     let end =
         |incoming, outgoing| End { incoming, outgoing, moved: 0, is_idle: false, rewrite: None };
     (end(Rc::clone(&one), Rc::clone(&other)), end(other, one))
@@ -51,32 +52,33 @@ pub(crate) fn pipe() -> (End, End) {
 
 impl End {
     /// Whether the other end is dropped.
-    pub(crate) fn is_closed(&self) -> bool {
+    pub fn is_closed(&self) -> bool {
         Rc::strong_count(&self.incoming) == 1
     }
 
     /// Whether a read would block, and a write would take all bytes.
-    pub(crate) fn is_calm(&self) -> bool {
-        let (incoming, outgoing) = (self.incoming.borrow(), self.outgoing.borrow());
+    pub fn is_calm(&self) -> bool {
+        let incoming = self.incoming.borrow();
+        let outgoing = self.outgoing.borrow();
         let has_news =
             !incoming.bytes.is_empty() || incoming.is_shut || incoming.read_error.is_some();
         !has_news && !self.is_closed() && outgoing.room.is_none() && outgoing.write_error.is_none()
     }
 
     /// Lets bytes take so many milliseconds in each direction.
-    pub(crate) fn delay(&self, millis: usize) {
+    pub fn delay(&self, millis: usize) {
         [&self.incoming, &self.outgoing]
             .iter()
             .for_each(|it| it.borrow_mut().travelling.resize(millis, Vec::new()));
     }
 
     /// Changes each frame that this end writes.
-    pub(crate) fn rewrite_with(&mut self, rewrite: impl Fn(Vec<u8>) -> Vec<u8> + 'static) {
+    pub fn rewrite_with(&mut self, rewrite: impl Fn(Vec<u8>) -> Vec<u8> + 'static) {
         self.rewrite = Some((Box::new(rewrite), VecDeque::new()));
     }
 
     /// A millisecond has passed.
-    pub(crate) fn tick(&self) {
+    pub fn tick(&self) {
         let way = &mut *self.incoming.borrow_mut();
         if let Some(arrived) = way.travelling.pop_front() {
             way.bytes.extend(arrived);
@@ -85,56 +87,56 @@ impl End {
     }
 
     /// Sends nothing more, and still reads.
-    pub(crate) fn shut(&self) {
+    pub fn shut(&self) {
         self.outgoing.borrow_mut().is_shut = true;
     }
 
     /// Lets the other end write only so many more bytes.
-    pub(crate) fn allow(&self, room: Option<usize>) {
+    pub fn allow(&self, room: Option<usize>) {
         self.incoming.borrow_mut().room = room;
     }
 
     /// Makes the next read of the other end fail.
-    pub(crate) fn fail_read(&self, error: ErrorKind) {
+    pub fn fail_read(&self, error: ErrorKind) {
         self.outgoing.borrow_mut().read_error = Some(error);
     }
 
     /// Makes the next write of the other end fail. With `WriteZero` it succeeds, and takes no byte.
-    pub(crate) fn fail_write(&self, error: ErrorKind) {
+    pub fn fail_write(&self, error: ErrorKind) {
         self.incoming.borrow_mut().write_error = Some(error);
     }
 
     /// How many of the bytes that were sent the other end has not read.
-    pub(crate) fn unread(&self) -> usize {
+    pub fn unread(&self) -> usize {
         self.outgoing.borrow().bytes.len()
     }
 
-    pub(crate) fn put(&self, bytes: &[u8]) {
+    pub fn put(&self, bytes: &[u8]) {
         self.outgoing.borrow_mut().bytes.extend(bytes);
     }
 
-    pub(crate) fn send(&self, kind: Kind, group: GroupId, value: &impl Serialize) {
+    pub fn send(&self, kind: Kind, group: GroupId, value: &impl Serialize) {
         self.put(&frame::encode(kind, group, value).unwrap());
     }
 
     /// Takes all bytes that have arrived.
-    pub(crate) fn arrived(&self) -> Vec<u8> {
+    pub fn arrived(&self) -> Vec<u8> {
         std::mem::take(&mut self.incoming.borrow_mut().bytes).into()
     }
 
     /// Takes the next frame, if it is whole.
-    pub(crate) fn frame(&self) -> Option<Vec<u8>> {
+    pub fn frame(&self) -> Option<Vec<u8>> {
         take_frame(&mut self.incoming.borrow_mut().bytes)
     }
 
     /// Takes the next frame, which must have such a value.
     #[track_caller]
-    pub(crate) fn take<T: DeserializeOwned>(&self, kind: Kind, group: GroupId) -> T {
+    pub fn take<T: DeserializeOwned>(&self, kind: Kind, group: GroupId) -> T {
         frame::value_of(&self.frame().expect("a frame has arrived"), kind, group).unwrap()
     }
 
     /// Removes the frames that have arrived and contain these bytes.
-    pub(crate) fn lose(&self, part: &[u8]) {
+    pub fn lose(&self, part: &[u8]) {
         let frames = std::iter::from_fn(|| self.frame());
         let kept = frames.filter(|it| it.windows(part.len()).all(|it| it != part));
         let kept = [kept.flatten().collect(), self.arrived()].concat();
@@ -142,7 +144,7 @@ impl End {
     }
 
     /// Takes all whole frames, and counts them.
-    pub(crate) fn count(&self) -> usize {
+    pub fn count(&self) -> usize {
         std::iter::from_fn(|| self.frame()).count()
     }
 }

@@ -1,5 +1,6 @@
 //! A platform in memory whose disks fail or panic on demand.
 
+use crate::keys;
 use quorate::limits::Limits;
 use quorate::rng::Rng;
 use quorate::time::Wall;
@@ -16,45 +17,46 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 #[derive(Clone)]
-pub(crate) struct Computer(Arc<Mutex<State>>);
+pub struct Computer(Arc<Mutex<State>>);
 
-pub(crate) struct State {
+pub struct State {
     id: u8,
     rng: Rng,
     folders: DataFolder,
     /// Each open folder has a clone.
     handles: Arc<()>,
-    pub(crate) connections: usize,
-    pub(crate) counts_sleep: bool,
+    pub connections: usize,
+    pub counts_sleep: bool,
     /// The number of this boot, and the wall clock less the uptime.
-    pub(crate) boot: Option<(u64, Wall)>,
+    pub boot: Option<(u64, Wall)>,
     /// Changes the limits of a replica.
-    pub(crate) limits: fn(Limits) -> Limits,
-    pub(crate) names: BTreeMap<String, Vec<SocketAddr>>,
+    pub limits: fn(Limits) -> Limits,
+    pub names: BTreeMap<String, Vec<SocketAddr>>,
     /// Writes to paths that contain this fail, or panic.
-    pub(crate) fails: Option<&'static str>,
-    pub(crate) panics: Option<&'static str>,
+    pub fails: Option<&'static str>,
+    pub panics: Option<&'static str>,
     /// A file, and how often it can still be opened before that fails once.
-    pub(crate) unreadable: Option<(&'static str, usize)>,
+    pub unreadable: Option<(&'static str, usize)>,
     /// How many more folders can be opened before that fails once.
-    pub(crate) opens: Option<usize>,
+    pub opens: Option<usize>,
     /// The paths that the present job has written, or the name that it has resolved.
-    pub(crate) touched: String,
+    pub touched: String,
     /// How many bytes were written in all.
-    pub(crate) written: usize,
+    pub written: usize,
     /// How often a file or a folder was synced.
-    pub(crate) syncs: usize,
+    pub syncs: usize,
     /// Whether the node has asked how fast this build signs.
-    pub(crate) checks_signatures: bool,
+    pub checks_signatures: bool,
 }
 
-/// The keys of a node or of a client.
-pub(crate) fn keys(id: u8) -> Keys {
-    Keys::from_seed(&[id; 32])
+/// Limits with which a log has room for 128 entries, and is compacted after about 64.
+pub const fn short_log(usual: Limits) -> Limits {
+    Limits { entries: 128, runs: 16, batch: 16, window: 32, ..usual }
 }
 
 impl Computer {
-    pub(crate) fn new(id: u8) -> Self {
+    /// An empty computer. Its random numbers and its keys follow from `id`.
+    pub fn new(id: u8) -> Self {
         Self(Arc::new(Mutex::new(State {
             id,
             rng: Rng::new(id.into()),
@@ -76,43 +78,45 @@ impl Computer {
         })))
     }
 
-    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+    pub fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap()
     }
 
     /// A computer that has a copy of this one's files.
-    pub(crate) fn copy(&self) -> Self {
+    pub fn copy(&self) -> Self {
         self.duplicate(true)
     }
 
     /// A copy that the platform does not notice, such as a snapshot of a volume.
-    pub(crate) fn volume_snapshot(&self) -> Self {
+    pub fn volume_snapshot(&self) -> Self {
         self.duplicate(false)
     }
 
     fn duplicate(&self, is_noticed: bool) -> Self {
-        let (it, mut own) = (Self::new(0), self.state());
+        let it = Self::new(0);
+        let mut own = self.state();
         let mut state = it.state();
-        (state.id, state.rng, state.folders) =
-            (own.id, Rng::new(own.rng.draw()), own.folders.copy(is_noticed));
+        state.id = own.id;
+        state.rng = Rng::new(own.rng.draw());
+        state.folders = own.folders.copy(is_noticed);
         drop(state);
         it
     }
 
     /// Whether anything can still write to the disk.
-    pub(crate) fn is_in_use(&self) -> bool {
+    pub fn is_in_use(&self) -> bool {
         Arc::strong_count(&self.state().handles) > 1
     }
 
     /// The names of the files in a folder, in order.
-    pub(crate) fn files(&self, folder: &str) -> Vec<String> {
+    pub fn files(&self, folder: &str) -> Vec<String> {
         let mut names = self.state().folders.disk(Path::new(folder)).list().unwrap();
         names.sort();
         names
     }
 
     /// Loses all that is not synced.
-    pub(crate) fn lose_power(&self) {
+    pub fn lose_power(&self) {
         self.state().folders.lose_unsynced();
     }
 
@@ -142,7 +146,8 @@ impl Platform for Computer {
             return Err(Error::new("open", "a folder", io::Error::other("it is broken")));
         }
         let disk = state.folders.disk(folder);
-        let (path, _handle) = (folder.display().to_string(), Arc::clone(&state.handles));
+        let path = folder.display().to_string();
+        let _handle = Arc::clone(&state.handles);
         Ok(Watched { disk, path, computer: self.clone(), _handle })
     }
 
@@ -213,7 +218,7 @@ impl Platform for Computer {
 }
 
 /// An open folder.
-pub(crate) struct Watched {
+pub struct Watched {
     disk: SimDisk,
     path: String,
     computer: Computer,
