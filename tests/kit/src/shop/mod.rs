@@ -51,6 +51,8 @@ pub enum Command {
     Deliver(i64),
     /// Critical. Gives the encoded state so many further bytes, and responds with the number before.
     Pad(usize),
+    /// Critical. Changes nothing. The text only gives the command its length.
+    Contract(String),
 
     /// Sells so many items, or responds with [`SOLD_OUT`].
     Sell(i64),
@@ -141,7 +143,7 @@ impl Application for Shop {
                 return self.texts.len() as i64;
             }
             Command::Locate => return at.entry.index.number() as i64,
-            Command::Attach(..) => {}
+            Command::Contract(_) | Command::Attach(..) => {}
             Command::Visit(count) => self.visits.add(at, *count),
             Command::Wish(item) => self.wishes.insert(at, item.clone()),
             Command::Note(length) => {
@@ -170,7 +172,10 @@ impl Application for Shop {
 
     fn class(command: &Command) -> Class {
         match command {
-            Command::Deliver(_) | Command::Pad(_) | Command::Attach(true, _) => Class::Critical,
+            Command::Deliver(_)
+            | Command::Pad(_)
+            | Command::Contract(_)
+            | Command::Attach(true, _) => Class::Critical,
             Command::Visit(_)
             | Command::Wish(_)
             | Command::Note(_)
