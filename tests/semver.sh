@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Compares the public API of every library crate with that of the release, by `cargo semver-checks`. The last line
+# Compares the public API of every library crate with that of the newest release, by `cargo semver-checks`. The last line
 # is `semver: ok`. It needs the release's commit in the repository, so a shallow clone will not do.
 #
 #   tests/semver.sh [CRATE...]      all library crates, or only these
 set -euo pipefail
 cd "$(dirname "$0")/.."
-release=a20b3d8f
+release=$(<tests/released/newest.txt)
 version=0.51.0 # It reads only some formats of rustdoc's JSON, so a later compiler may need a later version.
 tools=${XDG_CACHE_HOME:-$HOME/.cache}/quorate/cargo-semver-checks-$version
 

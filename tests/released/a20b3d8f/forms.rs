@@ -1,9 +1,9 @@
 //! The forms that the release has added, by the names that `frames.txt` has for them.
 
-use super::leases::Leases;
-use super::shop::{HostedShop, Order, Shop};
 use crate::a5e9f02::forms as earlier;
+use crate::leases::Leases;
 use crate::shared::forms::{Command, Forms, Read, ReplyOf, RequestTo, Response, Visitor, member};
+use crate::shared::shop::{HostedShop, Order, Shop};
 use quorate::codec::{Codec, decode_all};
 use quorate::id::GroupId;
 use quorate_host::client::backup::{Download, copy_export};
@@ -43,7 +43,7 @@ pub fn all() -> Forms {
     forms
 }
 
-fn encoded(value: &impl Codec) -> Vec<u8> {
+pub fn encoded(value: &impl Codec) -> Vec<u8> {
     let mut bytes = Vec::new();
     value.encode(&mut bytes).unwrap();
     bytes

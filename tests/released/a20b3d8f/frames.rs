@@ -8,7 +8,7 @@ use quorate_host::frame::Kind;
 use quorate_host::signing::{Reply, Verifier};
 use std::path::Path;
 
-const FRAMES: Frames = Frames(include_str!("frames.txt"));
+pub const FRAMES: Frames = Frames(include_str!("frames.txt"));
 
 #[test]
 fn every_frame_is_read_to_the_same_value_and_written_the_same() {

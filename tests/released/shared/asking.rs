@@ -6,6 +6,7 @@ use quorate::client::broadcast::{self, Outcome};
 use quorate::id::{ClientId, GroupId, Slot};
 use quorate::replica;
 use quorate::time::Span;
+use quorate_host::config::council;
 use quorate_host::council::{Answered, Asked, Call, Caller};
 use quorate_host::frame::{self, HEAD, Kind};
 use quorate_host::protocol::{Ask, Hello, Reply, ReplyBody, Request, Service};
@@ -88,6 +89,11 @@ impl World {
 
     /// The nodes whose replica of a group has this rules number.
     pub fn nodes_with_rules(&mut self, group: u64, rules: u8) -> Vec<u8> {
+        self.nodes_with_figure(group, &format!("rules {rules}"))
+    }
+
+    /// The nodes whose replica of a group has this line among its figures.
+    pub fn nodes_with_figure(&mut self, group: u64, figure: &str) -> Vec<u8> {
         let mut nodes = self.nodes();
         nodes.retain(|node| {
             let mut ask = |number| {
@@ -95,24 +101,43 @@ impl World {
                 Some(value_of::<Reply<(), ()>>(&self.call(*node, &request)?, Kind::Reply).body)
             };
             let figures = ask(trouble::FIGURES).and_then(trouble::named_in).unwrap_or_default();
-            figures.lines().any(|it| it == format!("rules {rules}"))
+            figures.lines().any(|it| it == figure)
                 && matches!(ask(1), Some(ReplyBody::Status(it)) if it.role != "none")
         });
         nodes
     }
 
-    /// Lets callers with one key ask a council at the same time, each one thing. They share a signature once they know that they may.
+    /// As [`council_results`](Self::council_results), for requests that each have one answer.
     pub fn ask_council<S: Service>(
         &mut self,
+        council: &council::Config,
         callers: &mut [Caller],
         asked: &[Asked<S::Command, S::Query>],
     ) -> Vec<Answered<S::Response, S::Answer>> {
-        let (group, mut sockets, mut calls) = (GroupId::new(1), Vec::new(), Vec::new());
-        for node in self.nodes() {
-            let mut socket = self.connect(node);
+        let results = self.council_results::<S>(council, callers, asked);
+        results.iter().map(|it| Answered::from_bytes(it).unwrap()).collect()
+    }
+
+    /// Lets callers with one key ask a council at the same time, each one thing. They share a signature once they know that they may.
+    pub fn council_results<S: Service>(
+        &mut self,
+        council: &council::Config,
+        callers: &mut [Caller],
+        asked: &[Asked<S::Command, S::Query>],
+    ) -> Vec<Vec<u8>> {
+        let group = council.group;
+        let mut sockets = Vec::new();
+        let mut calls = Vec::new();
+        for member in &council.members {
+            let mut socket = self.dial(member.address.parse().unwrap()).unwrap();
             let nonce =
                 value_of(&self.until("a member greets", |_| next_frame(&mut socket)), Kind::Hello);
-            send(&mut socket, Kind::Hello, group, &callers[0].greeter()(Slot::new(node), nonce));
+            send(
+                &mut socket,
+                Kind::Hello,
+                group,
+                &callers[0].greeter()(Slot::new(member.slot), nonce),
+            );
             sockets.push(socket);
         }
         for (caller, asked) in callers.iter_mut().zip(asked) {
@@ -142,7 +167,7 @@ impl World {
                         Call::Send(to, request) => to.iter().for_each(|it| {
                             send(&mut sockets[it.position()], Kind::Request, group, &*request)
                         }),
-                        Call::Done(Outcome::Done(it)) => *answer = Answered::from_bytes(&it.answer),
+                        Call::Done(Outcome::Done(it)) => *answer = Some(it.answer),
                         other => panic!("{other:?}"),
                     }
                 }

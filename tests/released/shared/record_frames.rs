@@ -65,15 +65,13 @@ pub fn text(
     }
 
     // Only a real node makes some variants, such as a merge.
-    for (choice, name) in &sampler.declared {
-        let is_there = sampler.taken.contains(choice)
-            || earlier
-                .iter()
-                .map(|it| it.0)
-                .chain([&*all])
-                .any(|it| it.contains(&format!("\"{name}\"")));
-        assert!(is_there, "no frame has the variant {name} of {}", choice.0);
-    }
+    let is_in_a_frame = |name: &str| {
+        let quoted = format!("\"{name}\"");
+        earlier.iter().map(|it| it.0).chain([&*all]).any(|it| it.contains(&quoted))
+    };
+    let mut missing = sampler.declared.clone();
+    missing.retain(|(choice, name)| !sampler.taken.contains(choice) && !is_in_a_frame(name));
+    assert!(missing.is_empty(), "no frame has these variants: {missing:#?}");
 
     for (form, bytes) in made {
         all += &line("made", form, &bytes).0;

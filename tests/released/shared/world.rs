@@ -28,6 +28,7 @@ pub struct Computer {
     /// Its only random number, so that frames do not depend on how many a node draws.
     random: u64,
     limits: fn(Limits) -> Limits,
+    boot: Option<(u64, Wall)>,
 }
 
 impl Platform for Computer {
@@ -53,8 +54,9 @@ impl Platform for Computer {
         Os.keys(file)
     }
 
+    /// The only host name in the stored folders is `127.2`.
     fn resolve(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
-        Ok(vec![address.parse().unwrap()])
+        Ok(vec![address.replace("127.2:", "127.0.0.2:").parse().unwrap()])
     }
 
     fn random(&self) -> u64 {
@@ -67,6 +69,10 @@ impl Platform for Computer {
 
     fn limits(&self, usual: Limits) -> Limits {
         (self.limits)(usual)
+    }
+
+    fn boot(&self) -> Option<(u64, Wall)> {
+        self.boot
     }
 }
 
@@ -123,9 +129,11 @@ pub struct World {
     /// The folder with the files `1.toml` and so on.
     pub home: PathBuf,
     pub now: Now,
-    /// Both count for the nodes that start next.
+    /// These three count for the nodes that start next.
     pub rules: Policy,
     pub limits: fn(Limits) -> Limits,
+    /// What [`Platform::boot`] returns.
+    pub boot: Option<(u64, Wall)>,
     /// Both directions of all connections.
     pub traffic: Vec<Rc<RefCell<Written>>>,
     open: Open,
@@ -141,18 +149,17 @@ fn address_of(listener: &Listener) -> SocketAddr {
 
 impl World {
     pub fn new(home: PathBuf, now: Now, open: Open) -> Self {
-        let (traffic, nodes, starts) = Default::default();
-        let first_wall = now.wall.unwrap().as_micros();
         Self {
             home,
             now,
             rules: Policy::Keep,
             limits: |it| it,
-            traffic,
+            boot: None,
+            traffic: Vec::new(),
             open,
-            nodes,
-            starts,
-            first_wall,
+            nodes: BTreeMap::new(),
+            starts: BTreeMap::new(),
+            first_wall: now.wall.unwrap().as_micros(),
         }
     }
 
@@ -165,13 +172,15 @@ impl World {
         self.nodes.keys().copied().collect()
     }
 
+    pub fn nodes_with_files(&self) -> Vec<u8> {
+        (0..=u8::MAX).filter(|node| self.file(*node).exists()).collect()
+    }
+
     /// Starts each node that has a file, after it has killed those that run.
     pub fn start_all(&mut self) {
         self.nodes.clear();
-        for node in 0..10 {
-            if self.file(node).exists() {
-                self.start(node);
-            }
+        for node in self.nodes_with_files() {
+            self.start(node);
         }
     }
 
@@ -188,7 +197,8 @@ impl World {
         let starts = self.starts.entry(node).and_modify(|it| *it += 1).or_default();
         let random =
             (self.first_wall + 10 * *starts + u64::from(node)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        let opened = (self.open)(config, &Computer { random, limits: self.limits }, self.now);
+        let computer = Computer { random, limits: self.limits, boot: self.boot };
+        let opened = (self.open)(config, &computer, self.now);
         let (server, listeners) =
             opened.unwrap_or_else(|why| panic!("node {node} does not start: {why}"));
         self.nodes
@@ -205,7 +215,7 @@ impl World {
     }
 
     /// Only the port counts: stored folders name the relays that stood before the nodes.
-    fn dial(&mut self, to: SocketAddr) -> Option<Socket> {
+    pub fn dial(&mut self, to: SocketAddr) -> Option<Socket> {
         self.nodes.values_mut().find_map(|node| {
             let listener =
                 node.listeners.iter_mut().find(|it| address_of(it).port() == to.port())?;

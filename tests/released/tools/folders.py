@@ -1,7 +1,8 @@
 """Makes data folders with the program of a release, and records the frames that its nodes and clients send.
 
-    folders.py PROGRAM RELEASE FRAMES [NAME...]
+    folders.py PROGRAM RECORDER RELEASE FRAMES [NAME...]
 
+RECORDER is the test program `releases` with the feature `record`.
 RELEASE is a folder with a `make.py`, and its `folders` gets all subfolders that this describes, or those named. `files.txt` in each
 lists the files with their lengths, because each is stored without the zeros at its end. `content.json` says what the program has
 answered about the state. FRAMES grows by one frame a line, after the name of its form, for `shared/record_frames.rs`.
@@ -9,7 +10,9 @@ answered about the state. FRAMES grows by one frame a line, after the name of it
 
 import collections
 import json
+import os
 import runpy
+import shutil
 import socket
 import subprocess
 import sys
@@ -24,7 +27,8 @@ from relays import HELLO, REQUEST, Relays, frame_of, read_frame
 class Maker(Group):
     is_restored = False
 
-    def __init__(self, kind, home, program, relays):
+    def __init__(self, kind, home, program, recorder, relays):
+        self.recorder = recorder
         # Clients with one key can share a signature.
         self.CLIENTS = Group.CLIENTS + ["shared"] * 3 * (kind == "council")
         super().__init__(kind, home, program, lambda *place: relays.route(kind, *place))
@@ -35,6 +39,18 @@ class Maker(Group):
     def start_all(self, nodes=None):
         for node in nodes or self.nodes:
             self.start(node, self.program)
+
+    def record(self, tests, **variables):
+        subprocess.run([self.recorder, tests], env={**os.environ, **variables}, check=True)
+
+    def forget(self, node):
+        """Kills a node that has left, deletes its data, and leaves it out of the files that are written from now on."""
+        if process := self.processes.pop(node, None):
+            process.kill()
+            process.wait()
+        shutil.rmtree(self.home / f"data{node}")
+        self.nodes.remove(node)
+        del self.reach[node]
 
     def acquire(self, scope, holder, duration="24h", **options):
         rows = self.do("lease", "acquire", scope, "--holder", holder, "--for", duration, **options)
@@ -151,13 +167,13 @@ class Maker(Group):
         (to / "content.json").write_text(json.dumps(content, indent=1, ensure_ascii=False) + "\n")
 
 
-def main(program, release, frames, *names):
+def main(program, recorder, release, frames, *names):
     for make, kind in runpy.run_path(f"{release}/make.py")["FOLDERS"]:
         if names and make.__name__ not in names:
             continue
         with tempfile.TemporaryDirectory() as home:
             relays = Relays()
-            maker = Maker(kind, Path(home), Path(program).absolute(), relays)
+            maker = Maker(kind, Path(home), Path(program).absolute(), Path(recorder).absolute(), relays)
             try:
                 make(maker, Path(release) / "folders" / make.__name__)
             except Exception:
@@ -171,6 +187,6 @@ def main(program, release, frames, *names):
 
 
 if __name__ == "__main__":
-    if len(sys.argv) < 4:
+    if len(sys.argv) < 5:
         sys.exit(__doc__)
     main(*sys.argv[1:])

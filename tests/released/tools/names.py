@@ -1,11 +1,10 @@
-"""Writes Rust modules that compile only while the library crates offer all that a release has offered.
+"""Adds the public names of a release to the list that compiles only while the library crates offer all of them.
 
-    names.py API OUT [EARLIER...]
+    names.py API LIST
 
-API is the folder that `api.sh COMMIT` prints. OUT gets a module for each crate, without what the modules of EARLIER releases hold.
+API is the folder that `api.sh COMMIT` prints. LIST keeps all that it has, because a later release hides the names that it has replaced.
 
-No function in them is ever called or instantiated, so the compiler checks them and generates no code. Each line holds
-one thing:
+No function in the list is ever called. Each line holds one thing:
 
 - a path: `use`;
 - a struct or an enum: a pattern with every field and its type, which has no `..` and no `_` arm if the type is open;
@@ -15,6 +14,7 @@ one thing:
 """
 
 import functools
+import itertools
 import json
 import re
 import sys
@@ -62,7 +62,7 @@ class Crate:
             sys.exit(f"{file} has the format {data['format_version']}; adapt this script, which knows {FORMAT}")
         self.name, self.index, self.paths = name, data["index"], data["paths"]
         self.modules, self.items, self.own = {}, {}, None
-        self.left_out = []
+        self.exports = []  # Pairs of a definition and the path of a `pub use` of it.
         self.root = self.item(data["root"])
         self.walk(self.root, name)
         for id, paths in self.items.items():
@@ -94,6 +94,10 @@ class Crate:
             self.former.add(path)
         names = [it for it in self.names_in(module) if it[0] != "_"]
         self.modules[path] = sorted({name for name, _ in names})
+        for item in filter(is_public, map(self.item, module["inner"]["module"]["items"])):
+            use = item["inner"].get("use")
+            if use and not use["is_glob"] and str(use["id"]) in self.paths:
+                self.exports.append((self.defined(use["id"]), f"{path}::{use['name']}"))
         for name, item in names:
             if item and item["crate_id"] == 0 and "module" in item["inner"]:
                 self.walk(item, f"{path}::{name}")
@@ -110,12 +114,10 @@ class Crate:
     def adopt(self, other):
         """Adds the items of hidden modules that another crate exports, such as `quorate_std::Guarantee`."""
         ids = {self.defined(id): int(id) for id, it in self.paths.items() if it["crate_id"] == 0 and it["kind"] != "module"}
-        for item in filter(is_public, map(other.item, other.root["inner"]["module"]["items"])):
-            use = item["inner"].get("use")
-            defined = use and str(use["id"]) in other.paths and other.defined(use["id"])
+        for defined, path in sorted(other.exports, key=lambda it: (it[1].count(":"), it[1])):
             if defined in ids and defined not in Crate.public:
-                Crate.public[defined] = f"{other.name}::{use['name']}"
-                self.items[ids[defined]] = [Crate.public[defined]]
+                Crate.public[defined] = path
+                self.items[ids[defined]] = [path]
 
     # Types, as Rust's text.
 
@@ -305,7 +307,7 @@ class Crate:
             is_shown = lambda field: not is_hidden(field)
             arms = [self.pattern(f"{path}::{it['name']}", it, it["inner"]["variant"]["kind"], is_shown) for it in visible]
             arms += ["_ => {}"] * (is_closed(item) or len(visible) < len(variants))
-        arms = "".join(f"\n    {arm}" for arm in arms) + "\n" if len(arms) > 1 else f" {arms[0]} " if arms else ""
+        arms = f" {' '.join(arms)} " if arms else ""
         return "", f"{parameters}(it: &{self.own}){clause} {{ match {'it' if arms else '*it'} {{{arms}}} }}"
 
     def implemented(self, blocks):
@@ -377,16 +379,16 @@ class Crate:
             (kind, it), name = split(member["inner"]), member["name"]
             if kind == "assoc_type" and not it["type"]:
                 own, where = self.generics(it["generics"])
-                body += f"    type {name}{own} = <It as {trait}>::{name}{self.passed(it['generics'])}{where};\n"
+                body += f"type {name}{own} = <It as {trait}>::{name}{self.passed(it['generics'])}{where}; "
             elif kind == "assoc_const" and not it["value"]:
-                body += f"    const {name}: {self.type(it['type'])} = <It as {trait}>::{name};\n"
+                body += f"const {name}: {self.type(it['type'])} = <It as {trait}>::{name}; "
             elif kind == "function" and not it["has_body"]:
                 own, where = self.generics(it["generics"])
                 inputs = ", ".join(f"{'self' if who == 'self' else '_'}: {self.type(type)}" for who, type in it["sig"]["inputs"])
                 result = self.result(it["sig"]["output"])
                 value = "std::iter::empty()" if result.startswith(" -> impl std::iter::Iterator") else "loop {}"
-                body += f"    {'async ' * it['header']['is_async']}fn {name}{own}({inputs}){result}{where} {{ {value} }}\n"
-        return "", f"() {{ struct Own<It>(It); impl{parameters} {trait} for Own<It>{clause} {{\n{body}}} }}"
+                body += f"{'async ' * it['header']['is_async']}fn {name}{own}({inputs}){result}{where} {{ {value} }} "
+        return "", f"() {{ struct Own<It>(It); impl{parameters} {trait} for Own<It>{clause} {{ {body}}} }}"
 
     def alias(self, path, inner):
         return "", f"(it: &{path}) {{ let _: &{self.inferred(inner['type'])} = it; }}"
@@ -421,55 +423,44 @@ class Crate:
         elif kind == "type_alias" and not inner["generics"]["params"]:
             yield "", lambda: self.alias(path, inner)
 
-    def text(self, held):
-        which = f"The new public names of `{self.name}`" if held else f"Every public name of `{self.name}`"
-        lines = [f"//! {which}. Generated by `tools/names.py`.", "", "use std::marker::PhantomData;", ""]
-        uses = count = 0
-        for path, names in sorted(self.modules.items()):
-            if names := [name for name in names if f"{path}::{name}" not in held and f"{path}::{name}" not in DISABLED]:
-                uses += len(names)
-                lines.append(f"const _: () = {{ use {path}::{{{', '.join(names)}}}; }};")
+    def checks(self):
+        """Pairs of what stands before and after `fn NAME`."""
         for id, paths in sorted(self.items.items(), key=lambda it: it[1][0]):
-            heading = ["", f"// {paths[0]}"]
             for name, line in self.lines_of(paths[0], self.item(id)):
                 try:
-                    qualifier, rest = line()
+                    yield line()
                 except Unnameable as what:
-                    self.left_out.append(f"{paths[0]} {name}: {what} has no public name")
-                    continue
-                if qualifier + rest not in held:
-                    count += 1
-                    lines += [*heading, f"{qualifier}fn _{count}{rest}"]
-                    heading = []
-        print(f"{self.name}: {uses} paths, {count} other checks")
-        print("".join(f"    left out: {line}\n" for line in self.left_out), end="")
-        return "\n".join(lines) + "\n" if uses or count else None
+                    print(f"left out: {paths[0]} {name}: {what} has no public name")
 
 
-def held_by(folders, crates):
-    """The paths in the modules of earlier releases, and their other checks as this script would write them now."""
-    held = set()
-    present = functools.cache(lambda path: crates[path.split("::")[0]].present(path))
-    for text in (file.read_text() for folder in folders for file in Path(folder).glob("*.rs")):
-        for path, names in re.findall(r"use ([\w:]+)::\{(.*?)\}", text):
-            held.update(f"{path}::{name}" for name in names.split(", "))
-        for qualifier, rest in re.findall(r"^(const |)fn _\d+(.*(?:\n[ }].*)*)", text, re.MULTILINE):
-            held.add(qualifier + re.sub(r"\bquorate\w*(::\w+)+", lambda it: present(it[0]), rest))
-    return held
+HEAD = "//! Every public name of every release. Generated by `tools/names.py`.\n\nuse std::marker::PhantomData;\n\n"
 
 
-def main(api, out, *earlier):
-    Path(out).mkdir(parents=True, exist_ok=True)
+def main(api, file):
     crates = {name: Crate(name, Path(api) / f"{name}.json") for name in CRATES}
-    for runtime in ("quorate_std", "quorate_tokio"):
-        crates["quorate_host"].adopt(crates[runtime])
-    held = held_by(earlier, crates)
-    for name, crate in crates.items():
-        if text := crate.text(held):
-            (Path(out) / f"{name}.rs").write_text(text)
+    for crate, other in itertools.permutations(crates.values(), 2):
+        crate.adopt(other)
+    text = Path(file).read_text()
+
+    modules = {path: set(names.split(", ")) for path, names in re.findall(r"^const _: .* use ([\w:]+)::\{(.*?)\}", text, re.MULTILINE)}
+    for crate in crates.values():
+        for path, names in crate.modules.items():
+            modules.setdefault(path, set()).update(name for name in names if f"{path}::{name}" not in DISABLED)
+
+    checks = re.findall(r"^(const |)fn _\d+(.*)", text, re.MULTILINE)
+    # A check that differs only in the paths of its items is held already.
+    present = functools.cache(lambda path: crates[path.split("::")[0]].present(path))
+    held = {(qualifier, re.sub(r"\bquorate\w*(::\w+)+", lambda it: present(it[0]), rest)) for qualifier, rest in checks}
+    held.update(checks)
+    new = [it for crate in crates.values() for it in crate.checks() if it not in held]
+
+    lines = [f"const _: () = {{ use {path}::{{{', '.join(sorted(names))}}}; }};" for path, names in sorted(modules.items()) if names]
+    lines += [f"{qualifier}fn _{number}{rest}" for number, (qualifier, rest) in enumerate(checks + new, 1)]
+    Path(file).write_text(HEAD + "\n".join(lines) + "\n")
+    print(f"{sum(map(len, modules.values()))} paths, {len(checks)} earlier checks and {len(new)} new ones")
 
 
 if __name__ == "__main__":
-    if len(sys.argv) < 3:
+    if len(sys.argv) != 3:
         sys.exit(__doc__)
     main(*sys.argv[1:])

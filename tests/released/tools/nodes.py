@@ -77,13 +77,18 @@ class Group:
     def add(self, node):
         """Gives a node its addresses and its key."""
         self.nodes.append(node)
+        self.give_addresses(node)
+        if self.has_keys:
+            # The bytes from 11 to 20 are those of the clients and of the operator.
+            byte = self.first_key + node + 100 * (node >= 10)
+            self.keys[node] = self.key(f"data{node}/{'council/' * self.is_hybrid}key", byte)
+
+    def give_addresses(self, node):
         self.listen[node] = free_address()
         self.reach[node] = self.route(self.listen[node], self.kind == "council")
         if self.is_hybrid:
             self.council[node] = free_address()
             self.reach_council[node] = self.route(self.council[node], True)
-        if self.has_keys:
-            self.keys[node] = self.key(f"data{node}/{'council/' * self.is_hybrid}key", self.first_key + node)
 
     def write_files(self, nodes):
         for node in nodes:

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the program of a commit, which is done only once, and prints its path. It is a debug build, which takes least time.
+# Builds the program of a commit, which is done only once, and prints its path. A debug build without the simulator takes least time.
 #
 #   tests/released/tools/program.sh COMMIT
 set -euo pipefail
@@ -13,7 +13,7 @@ if [ ! -x "$program" ]; then
     rm -rf "$work/source" && mkdir -p "$work/source"
     git archive "$commit" | tar -xm -C "$work/source"
     cd "$work/source"
-    CARGO_TARGET_DIR=$work/build CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0 cargo build --quiet --locked --package quorate-cli
+    CARGO_TARGET_DIR=$work/build CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0 cargo build --quiet --locked --package quorate-cli --no-default-features
     mv "$work/build/debug/quorate" "$program"
 fi
 echo "$program"

@@ -140,9 +140,9 @@ class Upgrade:
             self.start(node, old)
         if group.is_cluster:
             group.operate(old, "group", "create", "1-3")
-        self.old_rules = self.await_highest() if has_rules(old) else 1
         self.load = Load(group, self.numbers, old, new)
         self.load.go_on()
+        self.old_rules = self.await_highest() if has_rules(old) else 1
 
         self.say("to the new program, which keeps the rules")
         self.roll(group.nodes, signal.SIGTERM, new, KEEP_RULES)
@@ -309,25 +309,32 @@ class Upgrade:
     def await_merged(self):
         self.group.until("the group has the changes that a node took alone", lambda: self.has_elements(None))
 
-    def rules(self, nodes):
-        """What these nodes say in all groups, as a set of (rules, knows_rules). None if one does not answer."""
-        statuses = [self.group.status(self.new, number) for number in self.numbers]
+    def rules(self, nodes, numbers=None):
+        """What these nodes say in these groups or in all, as a set of (rules, knows_rules). None if one does not answer."""
+        statuses = [self.group.status(self.new, number) for number in numbers or self.numbers]
         if not all(self.is_complete(rows) or rows.keys() >= set(nodes) for rows in statuses):
             return None
         return {(row.get("rules") or 0, row.get("knows_rules") or 0) for rows in statuses for node, row in rows.items() if node in nodes}
 
     def await_highest(self):
         """Waits until all nodes have the highest rules number that they know, and returns it."""
+        # The groups of a hybrid cluster follow the directory once they hold a lease.
+        groups = [0, *self.numbers] if self.kind == "hybrid-many" else None
+
         def highest():
-            numbers = {number for pair in self.rules(self.group.nodes) or () for number in pair}
+            numbers = {number for pair in self.rules(self.group.nodes, groups) or () for number in pair}
             return len(numbers) == 1 and numbers.pop()
 
         return self.group.until("the old program has raised its rules", highest)
 
     def require_held(self, nodes, knows):
-        self.group.until("all groups have the old rules", lambda: min(self.rules(nodes) or [(0, 0)])[0] >= self.old_rules)
+        # A new group of a hybrid cluster may begin below the old rules, and a node that keeps the rules holds it there.
+        groups = self.load.numbers if self.kind == "hybrid-many" else None
+        self.group.until("the groups have the old rules", lambda: min(self.rules(nodes, groups) or [(0, 0)])[0] >= self.old_rules)
         time.sleep(HELD)
-        found = self.group.until("the nodes answer", lambda: self.rules(nodes))
+        highest = max(self.group.until("the nodes answer", lambda: self.rules(nodes)))[0]
+        require(highest == self.old_rules, f"a group has the rules {highest}, and none should be above {self.old_rules}")
+        found = self.group.until("the nodes answer", lambda: self.rules(nodes, groups))
         require(found == {(self.old_rules, knows)}, f"(rules, knows_rules) is {found}, and should be {(self.old_rules, knows)}")
 
     def await_raised(self):
