@@ -1,17 +1,16 @@
 //! Measures how much the snapshots of a million leases delay commands, and how much memory such a node takes.
 
-#[path = "../../host/tests/ports/mod.rs"]
-mod ports;
-
-use ports::free_addresses;
 use quorate::hlc::Stamp;
 use quorate::id::{EntryId, Index, Term};
 use quorate::lease::{Command, Name, Response, Table, Token};
 use quorate::time::Span;
 use quorate::{Position, StateMachine};
 use quorate_host::clock::Clock;
+use quorate_host::config::settings::Settings;
 use quorate_host::wire::diagnostics::FIGURES;
-use quorate_std::{Builder, Client, GroupId, GroupSetup, Node, ServerConfig, ask};
+use quorate_kit::sockets::Nodes;
+use quorate_kit::{Kind, Plan};
+use quorate_std::{Builder, Client, GroupId, Node, ask};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -59,21 +58,20 @@ fn megabytes_of_a_node(field: &str) -> u64 {
 #[test]
 #[ignore = "a measurement, for a release build on an idle machine"]
 fn how_much_a_snapshot_of_a_million_leases_delays_commands() {
-    let (folder, mut bytes) = (tempfile::tempdir().unwrap(), Vec::new());
+    let mut bytes = Vec::new();
     full_table().snapshot(&mut bytes).unwrap();
-    let addresses = Vec::from_iter(free_addresses(3).iter().map(ToString::to_string));
-    let setup =
-        (1..).zip(&addresses).fold(GroupSetup::new(), |it, (id, address)| it.member(id, address));
-    let _nodes = [1, 2, 3]
-        .map(|id| {
-            let config = setup.node(id, folder.path().join(id.to_string())).build().unwrap();
-            let ServerConfig::Raft(config, settings) = config else { panic!("it is a Raft node") };
-            // No node shares its memory with another.
-            let mut own = quorate_host::service::lease::table();
-            own.restore(&bytes).unwrap();
-            (config, settings, own)
-        })
-        .map(|(config, settings, own)| Node::run(Builder::raft(config, settings, own)).unwrap());
+    let mut nodes = Nodes::new(Plan::of(Kind::Raft));
+    let addresses = nodes.addresses();
+    // No node shares its memory with another.
+    let tables = [(); 3].map(|()| {
+        let mut own = quorate_host::service::lease::table();
+        own.restore(&bytes).unwrap();
+        own
+    });
+    for (id, table) in (1..).zip(tables) {
+        let builder = Builder::raft(nodes.raft_config(id), Settings::default(), table);
+        nodes.adopt(id, Node::run(builder).unwrap());
+    }
     drop(bytes);
     // It is odd while any node makes a snapshot.
     let (phase, is_over) = (AtomicU64::new(0), AtomicBool::new(false));

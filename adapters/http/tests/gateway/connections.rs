@@ -1,8 +1,9 @@
 //! Clients that close half, pause, crowd the server, or wait while it ends.
 
-use super::{ANN, BOB, Group, rest_of};
+use super::{ANN, BOB, Served, rest_of};
 use axum::routing::get;
 use quorate_http::{Router, serve_until};
+use quorate_kit::PATIENCE;
 use std::future::pending;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -93,7 +94,7 @@ async fn bytes_after_the_last_request_do_not_cut_its_answer() {
 
 #[tokio::test]
 async fn a_watch_for_which_there_is_no_room_is_told_when_to_return() {
-    let (group, mut watches) = (Group::start().await, Vec::new());
+    let (group, mut watches) = (Served::start().await, Vec::new());
     for _ in 0..64 {
         let watch = group.send("GET /v1/events", "", "").await;
         watch.peek(&mut [0]).await.unwrap();
@@ -110,12 +111,12 @@ async fn a_server_that_ends_answers_requests_that_do_not() {
     server.stop.notify_one();
     assert!(rest_of(read).await.starts_with("HTTP/1.1 503"));
     assert!(rest_of(change).await.starts_with("HTTP/1.1 504"));
-    timeout(Duration::from_secs(30), server.task).await.unwrap().unwrap();
+    timeout(PATIENCE, server.task).await.unwrap().unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_has_closed_its_sending_side_is_answered() {
-    let group = Group::start().await;
+    let group = Served::start().await;
     let mut events = group.send("GET /v1/events", "", "").await;
     events.shutdown().await.unwrap();
     // A request that waits cannot tell such a client from one that has gone.
@@ -127,7 +128,7 @@ async fn a_client_that_has_closed_its_sending_side_is_answered() {
     }
     let mut text = Vec::new();
     while !String::from_utf8_lossy(&text).contains("event: granted") {
-        let read = timeout(Duration::from_secs(30), events.read_buf(&mut text)).await;
+        let read = timeout(PATIENCE, events.read_buf(&mut text)).await;
         assert!(read.unwrap().unwrap() > 0);
     }
 }

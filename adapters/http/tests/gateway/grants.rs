@@ -1,13 +1,13 @@
 //! What the answers to an acquire promise, and requests that wait for a lease.
 
-use super::{ANN, BOB, Group, number, rest_of};
+use super::{ANN, BOB, Served, number, rest_of};
 use quorate::lease::{Command, Response, Table};
 use quorate_host::client::session::{Asking, Heard, Next, Work};
 use quorate_host::clock::Clock;
 use quorate_host::service::lease::Query;
 use quorate_host::wire::frame::{Kind, value_of};
 use quorate_host::wire::protocol::{Reply, ReplyBody, Request};
-use quorate_http::{Gateway, serve};
+use quorate_kit::PATIENCE;
 use quorate_tokio::GroupId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
@@ -27,23 +27,22 @@ struct Relay {
     writes: AtomicU64,
     /// How long it keeps the bytes of the gateway, in milliseconds.
     delay: AtomicU64,
+    /// Whether it keeps the bytes of the gateway until the test says otherwise.
+    holds: AtomicBool,
     /// Whether it closes everything for good after the reply to a request that names the holder `ann`.
     breaks: AtomicBool,
 }
 
 impl Relay {
     /// A group whose gateway reaches the node through a relay.
-    async fn start() -> (Group, Arc<Self>) {
-        let (mut group, relay) = (Group::start().await, Arc::<Self>::default());
-        assert_eq!(group.get("/v1/leases").await.0, 200);
+    async fn start() -> (Served, Arc<Self>) {
+        let direct = Served::start().await;
+        assert_eq!(direct.get("/v1/leases").await.0, 200);
+        let relay = Arc::<Self>::default();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let nodes = [listener.local_addr().unwrap().to_string()];
-        tokio::spawn(Arc::clone(&relay).run(listener, group.node.clone()));
-        let gateway = Gateway::new(&nodes, GroupId::new(1), Duration::from_secs(20)).unwrap();
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        group.http = listener.local_addr().unwrap().to_string();
-        tokio::spawn(serve(listener, gateway.routes(), 100));
-        (group, relay)
+        let addresses = [listener.local_addr().unwrap().to_string()];
+        tokio::spawn(Arc::clone(&relay).run(listener, direct.nodes.address(1)));
+        (Served::through(direct.nodes, &addresses, PATIENCE).await, relay)
     }
 
     async fn run(self: Arc<Self>, listener: TcpListener, node: String) {
@@ -76,6 +75,9 @@ impl Relay {
                     self.writes.fetch_add(1, SeqCst);
                     is_last |= self.breaks.load(SeqCst) && up[..read].windows(4).any(|it| it == b"\x03ann");
                     sleep(Duration::from_millis(self.delay.load(SeqCst))).await;
+                    while self.holds.load(SeqCst) {
+                        sleep(Duration::from_millis(10)).await;
+                    }
                     node.write_all(&up[..read]).await.unwrap();
                 }
                 read = node.read(&mut down) => {
@@ -162,19 +164,25 @@ async fn a_grant_that_leaves_no_time_is_no_success() {
 async fn a_slow_grant_is_released_if_its_client_has_given_up_and_not_if_it_has_closed_half() {
     let (group, relay) = Relay::start().await;
     assert_eq!(group.ask("PUT /v1/leases/first", "", ANN).await.0, 200);
-    for (scope, closes_after, answer, found) in [("a", 0, " 200 ", 200), ("b", 750, " 409 ", 404)] {
-        relay.delay.store(1_500, SeqCst);
+    for (scope, gives_up, answer, found) in [("a", false, " 200 ", 200), ("b", true, " 409 ", 404)]
+    {
+        relay.holds.store(true, SeqCst);
         relay.writes.store(0, SeqCst);
         let mut stream = group.send(&format!("PUT /v1/leases/{scope}"), "", ANN).await;
-        if closes_after > 0 {
-            while relay.writes.load(SeqCst) == 0 {
-                sleep(Duration::from_millis(10)).await;
-            }
-            sleep(Duration::from_millis(closes_after)).await;
+        if !gives_up {
+            stream.shutdown().await.unwrap();
         }
-        stream.shutdown().await.unwrap();
+        while relay.writes.load(SeqCst) == 0 {
+            sleep(Duration::from_millis(10)).await;
+        }
+        // The gateway looks at the client a quarter of a second after its first write. It shares the test's thread, so it has looked
+        // before the second of these timers ends, however slow the machine is.
         sleep(Duration::from_millis(500)).await;
-        relay.delay.store(0, SeqCst);
+        sleep(Duration::from_millis(10)).await;
+        if gives_up {
+            stream.shutdown().await.unwrap();
+        }
+        relay.holds.store(false, SeqCst);
         let text = rest_of(stream).await;
         assert!(text.contains(answer), "{text}");
         assert_eq!(group.get(&format!("/v1/leases/{scope}")).await.0, found);
@@ -196,7 +204,7 @@ async fn a_page_of_shortened_names_does_not_read_all_of_them() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lease_is_free_when_the_refusal_says_so() {
-    let group = Group::start().await;
+    let group = Served::start().await;
     let refusal = loop {
         group.ask("PUT /v1/leases/db", "", BRIEFLY).await;
         let (_, body) = group.ask("PUT /v1/leases/db", "", BRIEFLY).await;
@@ -210,7 +218,7 @@ async fn a_lease_is_free_when_the_refusal_says_so() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_waits_for_a_lease_and_says_from_when_it_counts() {
-    let group = Group::start().await;
+    let group = Served::start().await;
     let token = number(&group.ask("PUT /v1/leases/db", "", ANN).await.1, "token");
     let gone = group.send("PUT /v1/leases/db?wait_ms=60000", "", ANN).await;
     let sent = Instant::now();
@@ -228,7 +236,7 @@ async fn a_request_waits_for_a_lease_and_says_from_when_it_counts() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_that_wait_leave_room_for_others() {
-    let group = Arc::new(Group::start().await);
+    let group = Arc::new(Served::start().await);
     let token = number(&group.ask("PUT /v1/leases/db", "", ANN).await.1, "token");
     let mut waiting = tokio::task::JoinSet::new();
     for _ in 0..60 {

@@ -1,14 +1,14 @@
 //! Names with slashes, long names, pages of lists, and the description.
 
-use super::{ANN, Group, number};
+use super::{ANN, Served, alone, number, start_node};
 use quorate::lease::{Config, Table};
 use quorate::limits::Limits;
 use quorate_host::service::lease::page;
+use quorate_kit::PATIENCE;
 use quorate_tokio::{GroupId, Handle};
 use serde_json::{Value, json};
-use std::time::Duration;
 
-async fn scopes(group: &Group, query: &str) -> Vec<String> {
+async fn scopes(group: &Served, query: &str) -> Vec<String> {
     let (_, body) = group.get(&format!("/v1/leases?{query}")).await;
     let leases: Vec<Value> = serde_json::from_str(&body).expect(&body);
     leases.iter().map(|lease| lease["scope"].as_str().unwrap().to_owned()).collect()
@@ -16,7 +16,7 @@ async fn scopes(group: &Group, query: &str) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_name_may_have_slashes() {
-    let group = Group::start().await;
+    let group = Served::start().await;
     let (_, body) = group.ask("PUT /v1/leases/db/eu/1", "", &format!("\u{feff}{ANN}")).await;
     let renew = json!({ "token": number(&body, "token") }).to_string();
     for path in ["db/eu/1/renew", "db%2Feu%2F1/renew"] {
@@ -37,7 +37,7 @@ async fn a_name_may_have_slashes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn long_names_are_repeated_in_answers_and_found_by_long_prefixes() {
-    let group = Group::start().await;
+    let group = Served::start().await;
     let (scope, holder) = ("n".repeat(255), "h".repeat(100));
     let body = json!({ "holder": holder, "duration_ms": 60_000 }).to_string();
     let (code, grant) = group.ask(&format!("PUT /v1/leases/{scope}"), "", &body).await;
@@ -62,7 +62,7 @@ async fn long_names_are_repeated_in_answers_and_found_by_long_prefixes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leases_are_listed_in_pages_that_the_node_makes() {
-    let group = Group::start().await;
+    let group = Served::start().await;
     for scope in ["a", "db/1", "db/2", "db/3", "z"] {
         assert_eq!(group.ask(&format!("PUT /v1/leases/{scope}"), "", ANN).await.0, 200);
     }
@@ -70,8 +70,7 @@ async fn leases_are_listed_in_pages_that_the_node_makes() {
     assert_eq!(scopes(&group, "prefix=db/&limit=2&after=db/2").await, ["db/3"]);
     assert_eq!(scopes(&group, "after=db/2").await, ["db/3", "z"]);
     assert!(scopes(&group, "limit=2&after=z").await.is_empty());
-    let (nodes, within) = ([group.node.clone()], Duration::from_secs(20));
-    let handle = Handle::<Table>::new(&nodes, GroupId::new(1), within).unwrap();
+    let handle = Handle::<Table>::new(&group.nodes.addresses(), GroupId::new(1), PATIENCE).unwrap();
     for (prefix, count) in [("db/", 2), ("none", 0)] {
         let answer = handle.read(page::query(prefix, None, 2)).await.unwrap();
         assert_eq!(page::leases_in(answer).map(|it| it.len()), Some(count));
@@ -87,7 +86,7 @@ async fn leases_are_listed_in_pages_that_the_node_makes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_page_gets_the_latest_changes_also_after_a_gap() {
     let limits = Limits { lease_events: 10, ..Limits::default() };
-    let group = Group::start_beside(&[], "", Table::new(Config::default(), limits)).await;
+    let group = Served::beside(start_node(alone(), Table::new(Config::default(), limits))).await;
     for number in 0..12 {
         assert_eq!(group.ask(&format!("PUT /v1/leases/{number}"), "", ANN).await.0, 200);
     }
@@ -149,7 +148,8 @@ async fn a_million_leases_are_listed_in_pages() {
             &Command::Acquire { scope, holder: scope, duration: Span::secs(3_600) },
         );
     }
-    let (group, mut after) = (Group::start_beside(&[], "", table).await, name(0));
+    let group = Served::beside(start_node(alone(), table)).await;
+    let mut after = name(0);
     for first in (1..=1_000_000).step_by(10_000) {
         let page = scopes(&group, &format!("limit=10000&after={after}")).await;
         assert!(page.into_iter().eq((first..first + 10_000).map(name)));

@@ -1,56 +1,25 @@
 //! `/readyz` beside a node that has no leases, and beside one that cannot reach its leader.
 
+use super::{Served, alone};
 use quorate_host::__private::{CENSUS, Probe, Target};
 use quorate_host::client::session::KnownGroup;
 use quorate_host::wire::diagnostics::{READY, request_under};
 use quorate_host::wire::protocol::{Ask, Member, ReplyBody, Status};
-use quorate_http::{Gateway, serve};
-use quorate_tokio::{
-    Application, Builder, Failure, Group, GroupId, GroupSetup, Node, NodeId, Position,
-};
-use std::time::Duration;
-use tokio::io::AsyncWriteExt as _;
-use tokio::net::{TcpListener, TcpStream};
-
-#[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
-struct Nothing;
-
-impl Application for Nothing {
-    type Command = ();
-    type Response = ();
-    type Query = ();
-    type Answer = ();
-
-    fn apply(&mut self, _: Position, (): &()) {}
-    fn answer(&self, (): &()) {}
-}
+use quorate_kit::PATIENCE;
+use quorate_kit::shop::{Command, Shop};
+use quorate_kit::sockets::{Nodes, Runtime};
+use quorate_tokio::{Failure, Group, GroupId, NodeId};
 
 #[tokio::test]
 async fn the_node_of_an_application_is_ready_and_has_metrics() {
-    let (folder, long) = (tempfile::tempdir().unwrap(), Duration::from_secs(60));
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address =
-        std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
-    let config = GroupSetup::new().member(1, &address).node(1, folder.path()).build().unwrap();
-    let node = Node::run(Builder::raft_application(config)).await.unwrap();
-    let group: Group<Nothing> = node.group();
-    group.within(long).propose(()).await.unwrap();
-    let http = listener.local_addr().unwrap();
-    tokio::spawn(serve(
-        listener,
-        Gateway::new(&[address], GroupId::new(1), long).unwrap().routes(),
-        10,
-    ));
-    let get = async |path| {
-        let mut stream = TcpStream::connect(http).await.unwrap();
-        let request = format!("GET {path} HTTP/1.1\r\nhost: {http}\r\nconnection: close\r\n\r\n");
-        stream.write_all(request.as_bytes()).await.unwrap();
-        super::rest_of(stream).await
-    };
-    assert!(get("/readyz").await.starts_with("HTTP/1.1 200"));
-    assert!(get("/metrics").await.contains("quorate_ready 1\n"));
-    node.shutdown().await.unwrap();
-    assert!(get("/readyz").await.starts_with("HTTP/1.1 503"));
+    let nodes = Nodes::new(alone()).on(Runtime::Tokio).started();
+    let group = Group::<Shop>::connect(&nodes.setup(), None).unwrap();
+    group.within(PATIENCE).propose(Command::Deliver(1)).await.unwrap();
+    let mut served = Served::beside(nodes).await;
+    assert_eq!(served.get("/readyz").await.0, 200);
+    assert!(served.get("/metrics").await.1.contains("quorate_ready 1\n"));
+    served.nodes.stop(1);
+    assert_eq!(served.get("/readyz").await.0, 503);
 }
 
 /// The followers are healthy, and would answer a query.

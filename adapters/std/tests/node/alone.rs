@@ -1,65 +1,43 @@
 //! Tests of a group of one node with a real port and a real disk: how it stops, and its recordings.
 
-use crate::ports::free_addresses;
+use crate::clients::raft;
 use quorate::id::{ClientId, GroupId};
 use quorate::lease::Table;
 use quorate::replica;
-use quorate_host::config::Config;
 use quorate_host::observer::recording::{End, Replay};
 use quorate_host::service::lease::{Answer, Query, table};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request, Welcome};
+use quorate_kit::PATIENCE;
+use quorate_kit::sockets::Nodes;
 use quorate_std::ask::status;
 use quorate_std::client::Client;
 use quorate_std::node::Node;
 use std::fs;
 use std::io::Write as _;
 use std::net::TcpStream;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::mpsc::channel;
 use std::thread;
-use std::time::Duration;
 
 const GROUP: GroupId = GroupId::new(1);
-const LONG: Duration = Duration::from_secs(20);
 
-/// A folder that is deleted after the test.
-struct Folder(PathBuf);
-
-impl Folder {
-    fn new(test: &str) -> Self {
-        let name = format!("quorate-{test}-{}", std::process::id());
-        Self(std::env::temp_dir().join(name))
-    }
-
-    fn config(&self) -> Config {
-        let port = free_addresses(1)[0].port();
-        let text = format!(
-            "[node]\nid = 1\nlisten = \"127.0.0.1:{port}\"\ndata = \"data\"\n\
-             [consensus_group]\nreplication_factor = 1\n\
-             [[member]]\nid = 1\naddress = \"127.0.0.1:{port}\"\n"
-        );
-        Config::parse("node.toml", &text, &self.0).unwrap()
-    }
-}
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
+/// The tests start the node themselves, through the functions of earlier releases.
+fn alone() -> Nodes {
+    Nodes::new(raft(1).with(|group| group.replication_factor(1)))
 }
 
 /// Waits until the node is the leader and answers.
 fn await_leader(address: &str) {
-    let mut client = Client::<Table>::new(&[address.to_owned()], GROUP, LONG).unwrap();
+    let mut client = Client::<Table>::new(&[address.to_owned()], GROUP, PATIENCE).unwrap();
     let listed = client.query(Query::List { prefix: String::new() });
     assert_eq!(listed, Ok(Answer::Leases(Vec::new())));
 }
 
 #[test]
 fn a_stopped_node_has_released_its_port_and_data_folder() {
-    let folder = Folder::new("stop");
-    let config = folder.config();
+    let nodes = alone();
+    let config = nodes.raft_config(1);
     for _ in 0..3 {
         let node = Node::start(&config, table()).expect("port and folder are free");
         await_leader(&config.node.listen);
@@ -73,8 +51,8 @@ fn a_stopped_node_has_released_its_port_and_data_folder() {
 // The disk fails when the node writes a snapshot, because a file is in the place of the folder for it.
 #[test]
 fn a_node_stops_when_its_disk_fails_and_keeps_what_it_acknowledged() {
-    let folder = Folder::new("disk");
-    let config = folder.config();
+    let nodes = alone();
+    let config = nodes.raft_config(1);
     let node = Node::start(&config, table()).unwrap();
     await_leader(&config.node.listen);
     let snapshots = config.node.data.join("snapshots");
@@ -86,7 +64,7 @@ fn a_node_stops_when_its_disk_fails_and_keeps_what_it_acknowledged() {
     let mut buffer = Vec::new();
     stream.write_all(&frame::encode(Kind::Hello, GROUP, &Hello::Client).unwrap()).unwrap();
     let _: Welcome = frame::read(&mut replies, &mut buffer, Kind::Hello, GROUP).unwrap();
-    replies.set_read_timeout(Some(3 * LONG)).unwrap();
+    replies.set_read_timeout(Some(PATIENCE)).unwrap();
     let (answered, permits) = channel();
     let asking = thread::spawn(move || {
         // Without an end: a node whose disk is slow stops leading for a while, and refuses what it is asked then.
@@ -119,7 +97,7 @@ fn a_node_stops_when_its_disk_fails_and_keeps_what_it_acknowledged() {
     fs::create_dir(&snapshots).unwrap();
     let node = Node::start(&config, table()).expect("the log is sound");
     await_leader(&config.node.listen);
-    let status = status(&config.node.listen, GROUP, LONG).unwrap();
+    let status = status(&config.node.listen, GROUP, PATIENCE).unwrap();
     assert!(status.applied >= acknowledged, "{acknowledged} acknowledged: {status:?}");
     node.stop();
     node.wait().unwrap();
@@ -136,9 +114,10 @@ fn replay(file: &Path) -> (u64, End) {
 
 #[test]
 fn each_run_of_a_node_is_recorded_and_the_previous_recording_is_kept() {
-    let folder = Folder::new("recorded");
-    let config = folder.config();
-    let (file, old) = (folder.0.join("recording"), folder.0.join("recording.old"));
+    let nodes = alone();
+    let config = nodes.raft_config(1);
+    let file = nodes.path("recording");
+    let old = nodes.path("recording.old");
     for run in 0..3 {
         let node = Node::start_recorded(&config, table(), Some(&file)).unwrap();
         await_leader(&config.node.listen);
@@ -156,12 +135,11 @@ fn each_run_of_a_node_is_recorded_and_the_previous_recording_is_kept() {
 
 #[test]
 fn a_node_that_cannot_write_its_recording_works_without() {
-    let folder = Folder::new("unrecorded");
-    let config = folder.config();
-    let other = folder.0.join("precious");
-    fs::create_dir_all(&folder.0).unwrap();
+    let nodes = alone();
+    let config = nodes.raft_config(1);
+    let other = nodes.path("precious");
     fs::write(&other, "something else").unwrap();
-    for file in [&other, &folder.0, &folder.0.join("no/such/folder/recording")] {
+    for file in [&other, other.parent().unwrap(), &nodes.path("no/such/folder/recording")] {
         let node = Node::start_recorded(&config, table(), Some(file)).unwrap();
         await_leader(&config.node.listen);
         node.stop();

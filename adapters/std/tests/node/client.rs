@@ -8,6 +8,7 @@ use quorate_host::service::Service;
 use quorate_host::wire::diagnostics::IDENTITY;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request, Welcome};
+use quorate_kit::PATIENCE;
 use quorate_std::ask::status;
 use quorate_std::client::{Client, Failure};
 use std::io::Write as _;
@@ -18,7 +19,6 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 const GROUP: GroupId = GroupId::new(1);
-const LONG: Duration = Duration::from_secs(20);
 const SHORT: Duration = Duration::from_millis(300);
 
 /// A service for the types only. Its nodes are scripts, so its methods do nothing useful.
@@ -118,7 +118,7 @@ fn the_client_finds_a_leader_that_a_follower_names() {
     let commands = Arc::new(AtomicUsize::new(0));
     let leader = node(2, leader_script(Arc::clone(&commands)));
     let follower = node(1, follower_script(Some((2, leader.clone()))));
-    let mut client = Client::<Sum>::new(&[unused_address(), follower], GROUP, LONG).unwrap();
+    let mut client = Client::<Sum>::new(&[unused_address(), follower], GROUP, PATIENCE).unwrap();
     assert_eq!(client.command(5), Ok(5));
     assert_eq!(client.query(()), Ok(7));
     assert_eq!(commands.load(Ordering::Relaxed), 1);
@@ -130,7 +130,7 @@ fn a_node_is_recognized_by_its_id_and_not_by_its_address() {
     let commands = Arc::new(AtomicUsize::new(0));
     let leader = node(2, leader_script(Arc::clone(&commands)));
     let follower = node(1, follower_script(Some((2, unused_address()))));
-    let mut client = Client::<Sum>::new(&[leader, follower.clone()], GROUP, LONG).unwrap();
+    let mut client = Client::<Sum>::new(&[leader, follower.clone()], GROUP, PATIENCE).unwrap();
     assert_eq!(client.command(1), Ok(1), "the client knows the leader's id from the handshake");
     assert_eq!(client.command(2), Ok(2));
     assert_eq!(client.addresses().count(), 2);
@@ -143,7 +143,7 @@ fn the_error_without_a_leader_says_what_each_node_did() {
     let began = Instant::now();
     let mut client = Client::<Sum>::new(&[gone.clone(), follower.clone()], GROUP, SHORT).unwrap();
     let failure = client.command(5).unwrap_err();
-    assert!(began.elapsed() >= SHORT && began.elapsed() < LONG);
+    assert!(began.elapsed() >= SHORT && began.elapsed() < PATIENCE);
     let Failure::NoAnswer { nodes, .. } = &failure else { panic!("{failure}") };
     let refused = "cannot be reached (connection refused)".to_owned();
     assert_eq!(nodes[..], [(gone, refused), (follower, "knows no leader".to_owned())]);
@@ -165,7 +165,7 @@ fn a_command_without_an_answer_has_an_unknown_outcome() {
 #[test]
 fn a_refused_command_has_a_reason() {
     let strict = node(1, |_| Some(ReplyBody::Rejected("too large".to_owned())));
-    let mut client = Client::<Sum>::new(&[strict], GROUP, LONG).unwrap();
+    let mut client = Client::<Sum>::new(&[strict], GROUP, PATIENCE).unwrap();
     assert_eq!(client.command(5), Err(Failure::Refused("too large".to_owned())));
 }
 
@@ -191,13 +191,14 @@ fn a_node_of_another_group_or_version_is_reported_at_once() {
     version[4] = 77;
     for (answer, expected) in [(group, "serves group 9"), (version, "speaks version 77")] {
         let address = fixed_answer_node(answer);
-        let mut client = Client::<Sum>::new(std::slice::from_ref(&address), GROUP, LONG).unwrap();
+        let mut client =
+            Client::<Sum>::new(std::slice::from_ref(&address), GROUP, PATIENCE).unwrap();
         let began = Instant::now();
         let failure = client.command(5).unwrap_err();
         assert!(matches!(&failure, Failure::Refused(why) if why.contains(expected)), "{failure}");
-        let failure = status(&address, GROUP, LONG).unwrap_err();
+        let failure = status(&address, GROUP, PATIENCE).unwrap_err();
         assert!(matches!(&failure, Failure::Refused(why) if why.contains(expected)), "{failure}");
-        assert!(began.elapsed() < LONG);
+        assert!(began.elapsed() < PATIENCE);
     }
 }
 
@@ -223,15 +224,15 @@ fn an_answer_that_arrives_byte_by_byte_is_read() {
         }
         let _ = std::io::Read::read_to_end(&mut stream, &mut Vec::new());
     });
-    let mut client = Client::<Sum>::new(&[address], GROUP, LONG).unwrap();
+    let mut client = Client::<Sum>::new(&[address], GROUP, PATIENCE).unwrap();
     assert_eq!(client.query(()), Ok(9));
 }
 
 #[test]
 fn a_client_needs_at_least_one_node_and_a_timeout() {
-    assert!(matches!(Client::<Sum>::new(&[], GROUP, LONG), Err(Failure::Refused(_))));
+    assert!(matches!(Client::<Sum>::new(&[], GROUP, PATIENCE), Err(Failure::Refused(_))));
     let nodes: Vec<_> = (1..=33).map(|port| format!("h:{port}")).collect();
-    assert!(matches!(Client::<Sum>::new(&nodes, GROUP, LONG), Err(Failure::Refused(_))));
+    assert!(matches!(Client::<Sum>::new(&nodes, GROUP, PATIENCE), Err(Failure::Refused(_))));
     assert!(matches!(
         Client::<Sum>::new(&nodes[..1], GROUP, Duration::ZERO),
         Err(Failure::Refused(_))
@@ -270,7 +271,7 @@ fn a_distant_node_is_reached_although_its_handshake_takes_longer_than_an_attempt
     };
     let nodes = [distant(node(1, script), Duration::from_millis(550))];
     thread::scope(|scope| {
-        scope.spawn(|| quorate_std::ask::members(&nodes, GROUP, LONG).unwrap());
-        assert_eq!(Client::<Sum>::new(&nodes, GROUP, LONG).unwrap().query(()), Ok(7));
+        scope.spawn(|| quorate_std::ask::members(&nodes, GROUP, PATIENCE).unwrap());
+        assert_eq!(Client::<Sum>::new(&nodes, GROUP, PATIENCE).unwrap().query(()), Ok(7));
     });
 }

@@ -1,22 +1,23 @@
 //! Many threads use one handle. Its nodes are scripts.
 
-use crate::handle::shop::{Command::Sell, Shop};
 use quorate::replica;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request, Welcome};
-use quorate_std::Keys;
+use quorate_kit::shop::{Command::Return, Shop};
+use quorate_kit::sockets::clerk;
+use quorate_kit::{Kind::Council, PATIENCE, Plan};
 use quorate_std::application::{Command, Response};
 use quorate_std::{Failure, Group, GroupId, GroupSetup, NodeId};
 use std::collections::BTreeMap;
 use std::io::Read as _;
 use std::io::Write as _;
 use std::net::{TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::thread;
 use std::time::Duration;
-use std::time::Instant;
 
 const GROUP: GroupId = GroupId::new(1);
-const LONG: Duration = Duration::from_secs(60);
 const SHORT: Duration = Duration::from_millis(100);
 
 /// The node's end of a connection.
@@ -25,7 +26,7 @@ struct Leader(TcpStream);
 impl Leader {
     fn accept(listener: &TcpListener) -> Self {
         let mut stream = listener.accept().unwrap().0;
-        stream.set_read_timeout(Some(LONG)).unwrap();
+        stream.set_read_timeout(Some(PATIENCE)).unwrap();
         let _: Hello = frame::read(&mut stream, &mut Vec::new(), Kind::Hello, GROUP).unwrap();
         let welcome = Welcome::Here { node: NodeId::new(1) };
         let written = stream.write_all(&frame::encode(Kind::Hello, GROUP, &welcome).unwrap());
@@ -43,14 +44,14 @@ impl Leader {
         );
     }
 
-    /// Opens sessions until a sale arrives. Returns its item and the number of its request, unless the connection has ended.
-    fn sale(&mut self) -> Option<(usize, u64)> {
+    /// Opens sessions until a return arrives. Returns its item and the number of its request, unless the connection has ended.
+    fn next_return(&mut self) -> Option<(usize, u64)> {
         loop {
             let Request::<Command<Shop>, ()> { number, ask } =
                 frame::read(&mut self.0, &mut Vec::new(), Kind::Request, GROUP).ok()?;
             match ask {
                 Ask::Submit(replica::Request::Command {
-                    command: Command::Own(Sell(item)),
+                    command: Command::Own(Return(item)),
                     ..
                 }) => return Some((item.parse().unwrap(), number)),
                 Ask::Submit(_) => self.reply(number, ReplyBody::Opened),
@@ -59,22 +60,18 @@ impl Leader {
         }
     }
 
-    /// Waits until so many sales are under way.
+    /// Waits until so many returns are under way.
     fn gather(&mut self, count: usize) -> BTreeMap<usize, u64> {
         let mut all = BTreeMap::new();
         while all.len() < count {
-            all.extend([self.sale().expect("more sales are under way")]);
+            all.extend([self.next_return().expect("more returns are under way")]);
         }
         all
     }
 
     fn answer(&mut self, (item, number): (usize, u64)) {
-        self.reply(number, ReplyBody::Done(Response::Own(is_in_stock(item))));
+        self.reply(number, ReplyBody::Done(Response::Own(item as i64)));
     }
-}
-
-const fn is_in_stock(item: usize) -> bool {
-    item.count_ones().is_multiple_of(2)
 }
 
 fn listening() -> (TcpListener, String) {
@@ -84,29 +81,28 @@ fn listening() -> (TcpListener, String) {
 }
 
 /// Starts a thread for each of so many items, which checks its response.
-fn selling(count: usize) -> (TcpListener, Group<Shop>, Vec<thread::JoinHandle<()>>) {
+fn returning(count: usize) -> (TcpListener, Group<Shop>, Vec<thread::JoinHandle<()>>) {
     let (listener, address) = listening();
-    let shop = Group::connect(&GroupSetup::new().member(1, address), None).unwrap().within(LONG);
-    let sell = |item: usize| {
+    let shop =
+        Group::connect(&GroupSetup::new().member(1, address), None).unwrap().within(PATIENCE);
+    let send = |item: usize| {
         let shop: Group<Shop> = shop.clone();
-        thread::spawn(move || {
-            assert_eq!(shop.propose(Sell(item.to_string())), Ok(is_in_stock(item)))
-        })
+        thread::spawn(move || assert_eq!(shop.propose(Return(item.to_string())), Ok(item as i64)))
     };
-    let threads = (0..count).map(sell).collect();
+    let threads = (0..count).map(send).collect();
     (listener, shop, threads)
 }
 
 #[test]
 fn one_connection_has_256_commands_under_way_and_a_further_one_is_not_sent() {
-    let (listener, shop, threads) = selling(256);
+    let (listener, shop, threads) = returning(256);
     let mut leader = Leader::accept(&listener);
-    let sales = leader.gather(256);
-    let further = shop.within(SHORT).propose(Sell("256".to_owned()));
+    let returns = leader.gather(256);
+    let further = shop.within(SHORT).propose(Return("256".to_owned()));
     assert!(matches!(further, Err(Failure::NoAnswer { .. })), "{further:?}");
     drop(shop);
-    sales.into_iter().rev().for_each(|it| leader.answer(it));
-    while let Some(repeated) = leader.sale() {
+    returns.into_iter().rev().for_each(|it| leader.answer(it));
+    while let Some(repeated) = leader.next_return() {
         assert!(repeated.0 < 256);
         leader.answer(repeated);
     }
@@ -115,38 +111,42 @@ fn one_connection_has_256_commands_under_way_and_a_further_one_is_not_sent() {
 
 #[test]
 fn all_commands_on_a_connection_that_breaks_go_on_over_one_new_connection() {
-    let (listener, _, threads) = selling(40);
+    let (listener, _, threads) = returning(40);
     Leader::accept(&listener).gather(40);
     let mut leader = Leader::accept(&listener);
-    while let Some(sale) = leader.sale() {
-        leader.answer(sale);
+    while let Some(one) = leader.next_return() {
+        leader.answer(one);
     }
     threads.into_iter().for_each(|it| it.join().unwrap());
 }
 
-/// The node reads about 1 MB a second, and the long commands have 24 MB.
+/// The node reads 10 kB in a round of at least 10 ms, and the long commands have 24 MB. The rounds are the test's clock, because they
+/// slow down with the machine.
 #[test]
 fn a_call_ends_at_its_timeout_while_other_threads_write_long_commands() {
-    let (listener, shop, threads) = selling(32);
+    let (listener, shop, threads) = returning(32);
     let mut leader = Leader::accept(&listener);
     leader.gather(32).into_iter().for_each(|it| leader.answer(it));
     threads.into_iter().for_each(|it| it.join().unwrap());
+    let rounds = Arc::new(AtomicU32::new(0));
+    let counted = Arc::clone(&rounds);
     thread::spawn(move || {
         while leader.0.read(&mut [0; 10_000]).is_ok_and(|it| it > 0) {
             thread::sleep(Duration::from_millis(10));
+            counted.fetch_add(1, Relaxed);
         }
     });
-    let sell = |length, within| {
-        let began = Instant::now();
-        shop.within(within).propose(Sell("0".repeat(length))).unwrap_err();
-        began.elapsed()
+    let send = |length, within| {
+        let before = rounds.load(Relaxed);
+        shop.within(within).propose(Return("0".repeat(length))).unwrap_err();
+        rounds.load(Relaxed) - before
     };
     thread::scope(|scope| {
         for _ in 0..24 {
-            scope.spawn(|| sell(1_000_000, 30 * SHORT));
+            scope.spawn(|| send(1_000_000, 30 * SHORT));
         }
-        let longest = (0..20).map(|_| sell(1, SHORT)).max().unwrap();
-        assert!(longest < 6 * SHORT, "a call with a timeout of {SHORT:?} took {longest:?}");
+        let longest = (0..20).map(|_| send(1, SHORT)).max().unwrap();
+        assert!(longest < 60, "a call with a timeout of {SHORT:?} took {longest} rounds");
     });
 }
 
@@ -154,15 +154,14 @@ fn a_call_ends_at_its_timeout_while_other_threads_write_long_commands() {
 #[test]
 fn a_key_with_many_ids_opens_few_connections_to_a_council() {
     const IDS: u64 = 64;
-    let (keys, members) = (|seed| Keys::from_seed(&[seed; 32]), [(); 4].map(|()| listening()));
-    let setup = (1..=IDS).fold(GroupSetup::new(), |it, id| it.client(id, keys(9).public()));
-    let setup = (0..)
-        .zip(&members)
-        .fold(setup, |all, (slot, it)| all.council_member(slot, it.1.clone(), keys(slot).public()));
-    let shop = Group::<Shop>::connect(&setup, None).unwrap().signed_by(keys(9)).unwrap();
+    let members = [(); 4].map(|()| listening());
+    let address = |id: u8| members[usize::from(id) - 1].1.clone();
+    let setup = Plan::of(Council).group(&address, &address);
+    let setup = (1..=IDS).fold(setup, |it, id| it.client(id, clerk().public()));
+    let shop = Group::<Shop>::connect(&setup, None).unwrap().signed_by(clerk()).unwrap();
     thread::scope(|scope| {
         for _ in 0..IDS {
-            scope.spawn(|| shop.within(5 * SHORT).propose(Sell(String::new())).unwrap_err());
+            scope.spawn(|| shop.within(5 * SHORT).propose(Return(String::new())).unwrap_err());
         }
     });
     members[0].0.set_nonblocking(true).unwrap();

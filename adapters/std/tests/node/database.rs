@@ -1,138 +1,43 @@
 //! Nodes with a database: slow commands and reads, restarts, and backups.
 
-use crate::ports::free_addresses;
+use crate::clients::{connect, group_of, raft, until};
 use quorate_host::clock::Clock;
+use quorate_host::config::settings::Settings;
 use quorate_host::storage::backup::{export_database, restore_database};
-use quorate_std::database::{Commit, Error, Note};
-use quorate_std::{
-    Builder, Database, Failure, Group, GroupId, GroupSetup, Guarantee, Node, OnDisk, Position,
-    ServerConfig, ask,
-};
-use std::collections::BTreeMap;
-use std::io::{Read, Write};
-use std::path::{Path, PathBuf};
+use quorate_kit::shop::{Call, Command, Hook, Store};
+use quorate_kit::sockets::{Nodes, State};
+use quorate_kit::{PATIENCE, Plan};
+use quorate_std::application::Hosted;
+use quorate_std::{Builder, Failure, Group, GroupId, Guarantee, Node, OnDisk, Role, ask};
+use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::time::{Duration, Instant};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
 use std::{fs, thread};
-use tempfile::TempDir;
 
 const GROUP: GroupId = GroupId::new(1);
-pub(crate) const LONG: Duration = Duration::from_secs(60);
-/// An export has so many bytes beside the count, so it has several parts.
-const PADDING: usize = 1_500_000;
+/// Adds one to the stock.
+pub(crate) const COUNT: Command = Command::Return(String::new());
+/// Marks a command or a query for the hook of a test.
+pub(crate) const SLOW: &str = "slow";
 
-/// Counts commands. Each command and each query says for how many milliseconds it sleeps.
-pub(crate) struct Count {
-    file: PathBuf,
-    count: u64,
-    notes: BTreeMap<Vec<u8>, Vec<u8>>,
-    /// How many commands this run has applied.
-    applied: Arc<AtomicU64>,
+pub(crate) type Stored = Group<OnDisk<Store>>;
+
+pub(crate) fn stock(group: &Stored) -> i64 {
+    group.read(None, Guarantee::Linearizable).unwrap().answer.stock
 }
 
-impl Count {
-    pub(crate) fn open(folder: &Path, applied: Arc<AtomicU64>) -> Result<Self, Error> {
-        let file = folder.join("count");
-        let (count, notes) =
-            fs::read(&file).map_or(Ok(Default::default()), |it| postcard::from_bytes(&it))?;
-        Ok(Self { file, count, notes, applied })
-    }
+/// The index of a new entry.
+pub(crate) fn locate(group: &Stored) -> u64 {
+    group.propose(Command::Locate).unwrap() as u64
 }
 
-impl Database for Count {
-    type Command = u64;
-    /// The count, and the position of the command.
-    type Response = (u64, u64);
-    type Query = u64;
-    type Answer = u64;
-    type Transaction = (u64, Arc<AtomicU64>);
-    type View = u64;
-
-    fn begin(&mut self) -> Result<Self::Transaction, Error> {
-        Ok((self.count, Arc::clone(&self.applied)))
-    }
-
-    fn apply(
-        (count, applied): &mut Self::Transaction,
-        at: Position,
-        millis: &u64,
-    ) -> Result<(u64, u64), Error> {
-        thread::sleep(Duration::from_millis(*millis));
-        applied.fetch_add(1, Relaxed);
-        *count += 1;
-        Ok((*count, at.entry.index.number()))
-    }
-
-    fn commit(&mut self, (count, _): Self::Transaction, commit: Commit) -> Result<(), Error> {
-        self.notes.retain(|key, _| !commit.removed.contains(key));
-        self.notes.extend(commit.notes);
-        self.count = count;
-        if commit.is_durable {
-            fs::write(&self.file, postcard::to_stdvec(&(count, &self.notes))?)?;
-        }
-        Ok(())
-    }
-
-    fn notes(&mut self) -> Result<Vec<Note>, Error> {
-        Ok(self.notes.clone().into_iter().collect())
-    }
-
-    fn view(&mut self) -> Result<u64, Error> {
-        Ok(self.count)
-    }
-
-    fn answer(count: &u64, millis: &u64) -> Result<u64, Error> {
-        thread::sleep(Duration::from_millis(*millis));
-        Ok(*count)
-    }
-
-    fn export(count: &u64, to: &mut dyn Write) -> Result<(), Error> {
-        Ok(to.write_all(&[vec![7; PADDING], count.to_le_bytes().to_vec()].concat())?)
-    }
-
-    fn import((count, _): &mut Self::Transaction, from: &mut dyn Read) -> Result<(), Error> {
-        let mut bytes = Vec::new();
-        from.read_to_end(&mut bytes)?;
-        *count = u64::from_le_bytes(bytes[PADDING..].try_into()?);
-        Ok(())
-    }
+fn with_stores(plan: Plan, hook: Option<Hook>) -> Nodes {
+    Nodes::new(plan).holding(State::Store(hook))
 }
 
-struct Nodes {
-    folder: TempDir,
-    setup: GroupSetup,
-    addresses: Vec<String>,
-}
-
-impl Nodes {
-    fn new(count: usize) -> Self {
-        let addresses = Vec::from_iter(free_addresses(count).iter().map(ToString::to_string));
-        let setup = (1..)
-            .zip(&addresses)
-            .fold(GroupSetup::new(), |it, (id, address)| it.member(id, address));
-        Self { folder: tempfile::tempdir().unwrap(), setup, addresses }
-    }
-
-    fn config(&self, id: u64) -> ServerConfig {
-        self.setup.node(id, self.folder.path().join(id.to_string())).build().unwrap()
-    }
-
-    fn start(&self, id: u64) -> Result<(Node, Arc<AtomicU64>), String> {
-        let applied = Arc::new(AtomicU64::new(0));
-        let shared = Arc::clone(&applied);
-        let builder = Builder::database(self.config(id), move |folder| Count::open(folder, shared));
-        Node::run(builder).map(|it| (it, applied)).map_err(|it| it.to_string())
-    }
-
-    fn group(&self) -> Group<OnDisk<Count>> {
-        Group::connect(&self.setup, None).unwrap().within(LONG)
-    }
-}
-
-pub(crate) fn stop(node: Node) {
-    node.stop();
-    node.wait().unwrap();
+fn file(nodes: &Nodes) -> PathBuf {
+    nodes.folder(1).join("database").join(Store::FILE)
 }
 
 /// A node that applied them in its step would be silent for longer than this election timeout. The default one is in the simulator's runs,
@@ -145,123 +50,133 @@ fn slow_commands_and_reads_cause_no_election() {
 
 /// Whether the leader has stayed, and quick requests have overtaken a slow read.
 fn slow_work_disturbs_nothing() -> bool {
-    let mut nodes = Nodes::new(3);
-    nodes.setup = nodes.setup.election_timeout(Duration::from_millis(600));
-    let (running, group) = ([1, 2, 3].map(|id| nodes.start(id).unwrap()), nodes.group());
-    let terms = || {
-        Vec::from_iter(nodes.addresses.iter().map(|it| ask::status(it, GROUP, LONG).unwrap().term))
-    };
-    group.propose(0).unwrap();
-    group.read(0, Guarantee::Linearizable).unwrap();
+    let has_begun = Arc::new(AtomicBool::new(false));
+    let has_ended = Arc::new(AtomicBool::new(false));
+    let hook: Hook = Arc::new({
+        let has_begun = Arc::clone(&has_begun);
+        let has_ended = Arc::clone(&has_ended);
+        move |call| {
+            match call {
+                Call::Answer(Some(SLOW)) => {
+                    has_begun.store(true, Relaxed);
+                    thread::sleep(Duration::from_secs(4));
+                    has_ended.store(true, Relaxed);
+                }
+                Call::Apply(Command::Return(why)) if why == SLOW => {
+                    thread::sleep(Duration::from_secs(2));
+                }
+                _ => {}
+            }
+            Ok(())
+        }
+    });
+    let plan = raft(3).with(|group| group.election_timeout(Duration::from_millis(600)));
+    let nodes = with_stores(plan, Some(hook)).started();
+    let group: Stored = connect(&nodes, Role::Lease);
+    let terms =
+        || [1, 2, 3].map(|id| ask::status(&nodes.address(id), GROUP, PATIENCE).unwrap().term);
+    group.propose(COUNT).unwrap();
+    stock(&group);
     let before = terms().into_iter().max().unwrap();
     let has_overtaken = thread::scope(|scope| {
-        let slow = scope.spawn(|| group.read(4_000, Guarantee::Linearizable).unwrap());
-        thread::sleep(Duration::from_millis(100));
-        let began = Instant::now();
-        assert_eq!(group.propose(0).unwrap().0, 2);
-        assert_eq!(group.read(0, Guarantee::Linearizable).unwrap().answer, 2);
-        let has_overtaken = began.elapsed() < Duration::from_secs(3) && !slow.is_finished();
-        (0..2).for_each(|_| drop(scope.spawn(|| group.propose(2_000).unwrap())));
+        scope.spawn(|| group.read(Some(SLOW.to_owned()), Guarantee::Linearizable).unwrap());
+        until("the slow read", || has_begun.load(Relaxed));
+        assert_eq!(group.propose(COUNT), Ok(2));
+        assert_eq!(stock(&group), 2);
+        let has_overtaken = !has_ended.load(Relaxed);
+        for _ in 0..2 {
+            scope.spawn(|| group.propose(Command::Return(SLOW.to_owned())).unwrap());
+        }
         has_overtaken
     });
-    assert_eq!(
-        group.read(0, Guarantee::Linearizable).unwrap().answer,
-        4,
-        "the clients have sent each several times"
-    );
-    let after = terms();
-    running.into_iter().for_each(|it| stop(it.0));
-    has_overtaken && after == [before; 3]
+    assert_eq!(stock(&group), 4, "the clients have sent each several times");
+    has_overtaken && terms() == [before; 3]
 }
 
 #[test]
 fn a_restart_applies_only_what_the_database_lacks() {
-    let nodes = Nodes::new(1);
-    let ((node, _), group) = (nodes.start(1).unwrap(), nodes.group());
-    (1..=3).for_each(|count| assert_eq!(group.propose(0).unwrap().0, count));
-    stop(node);
-    let file = nodes.folder.path().join("1/database/count");
-    let older = fs::read(&file).unwrap();
+    let applied = Arc::new(AtomicU64::new(0));
+    let counted = Arc::clone(&applied);
+    let hook: Hook = Arc::new(move |call| {
+        counted.fetch_add(matches!(call, Call::Apply(_)).into(), Relaxed);
+        Ok(())
+    });
+    let mut nodes = with_stores(raft(1), Some(hook)).started();
+    let group: Stored = connect(&nodes, Role::Lease);
+    (1..=3).for_each(|count| assert_eq!(group.propose(COUNT), Ok(count)));
+    nodes.stop(1);
+    let older = fs::read(file(&nodes)).unwrap();
     for (lacks, count) in [(0, 4), (1, 5)] {
-        fs::write(&file, &older).unwrap();
-        let (node, applied) = nodes.start(1).unwrap();
-        assert_eq!((group.propose(0).unwrap().0, applied.load(Relaxed)), (count, lacks + 1));
-        stop(node);
+        fs::write(file(&nodes), &older).unwrap();
+        applied.store(0, Relaxed);
+        nodes.start(1);
+        assert_eq!((group.propose(COUNT), applied.load(Relaxed)), (Ok(count), lacks + 1));
+        nodes.stop(1);
     }
 }
 
 #[test]
 fn a_database_and_a_data_folder_that_do_not_belong_together_are_refused() {
-    let [one, other] = [Nodes::new(1), Nodes::new(1)];
-    [&one, &other].into_iter().for_each(|it| stop(it.start(1).unwrap().0));
-    let [from, to] = [&one, &other].map(|it| it.folder.path().join("1/database/count"));
-    fs::copy(from, to).unwrap();
-    assert!(other.start(1).unwrap_err().contains("another data folder"));
+    let mut one = with_stores(raft(1), None).started();
+    let mut other = with_stores(raft(1), None).started();
+    one.stop(1);
+    other.stop(1);
+    fs::copy(file(&one), file(&other)).unwrap();
+    assert!(other.try_start(1).unwrap_err().to_string().contains("another data folder"));
 
-    let refusal = Node::run(
-        Builder::<quorate_std::application::Hosted<OnDisk<Count>>>::raft_application(one.config(1)),
-    );
+    let refusal = Node::run(Builder::<Hosted<OnDisk<Store>>>::raft_application(one.config(1)));
     assert!(refusal.unwrap_err().to_string().contains("Builder::database"));
-    let ServerConfig::Raft(config, settings) = one.config(1) else { panic!("it is a Raft node") };
-    let refusal = Node::run(Builder::raft(config, settings, quorate_host::service::lease::table()));
+    let leases = quorate_host::service::lease::table();
+    let refusal = Node::run(Builder::raft(one.raft_config(1), Settings::default(), leases));
     assert!(refusal.unwrap_err().to_string().contains("a node with a database"));
 }
 
 #[test]
 fn a_backup_begins_a_new_group_that_others_join() {
-    let nodes = Nodes::new(3);
-    let (running, group) = ([1, 2, 3].map(|id| nodes.start(id).unwrap()), nodes.group());
-    let last = [(); 5].map(|()| group.propose(0).unwrap())[4];
-    let mut backups = Vec::from_iter(nodes.addresses.iter().map(|address| {
+    let mut nodes = with_stores(raft(3), None).started();
+    let group: Stored = connect(&nodes, Role::Lease);
+    for _ in 0..5 {
+        group.propose(COUNT).unwrap();
+    }
+    let last = locate(&group);
+    let mut backups = Vec::from_iter(nodes.addresses().iter().map(|address| {
         let mut bytes = Vec::new();
         assert_eq!(
-            ask::Asker::default().export(address, GROUP, LONG, &mut bytes),
+            ask::Asker::default().export(address, GROUP, PATIENCE, &mut bytes),
             Ok(bytes.len() as u64)
         );
         bytes
     }));
-    let refusal = ask::backup(&nodes.addresses, GROUP, LONG);
+    let refusal = ask::backup(&nodes.addresses(), GROUP, PATIENCE);
     assert!(
         matches!(&refusal, Err(Failure::Refused(it)) if it.contains("Asker::export")),
         "{refusal:?}"
     );
-    running.into_iter().for_each(|it| stop(it.0));
+    nodes.stop_all();
     // As after the loss of a majority.
     let mut bytes = Vec::new();
-    let stopped = Count::open(&nodes.folder.path().join("2/database"), Arc::default()).unwrap();
-    export_database(stopped, &mut bytes).unwrap();
+    export_database(Store::open(&nodes.folder(2).join("database")).unwrap(), &mut bytes).unwrap();
     backups.push(bytes);
 
     for backup in backups {
-        let new = Nodes::new(1);
-        let ServerConfig::Raft(config, _) = new.config(1) else { panic!("it is a Raft node") };
-        let restore = |bytes: &[u8]| {
-            restore_database(
-                &config,
-                bytes,
-                |it| Count::open(it, Arc::default()),
-                Clock::default().now(),
-            )
-        };
+        let mut new = with_stores(raft(1), None);
+        let config = new.raft_config(1);
+        let restore =
+            |bytes: &[u8]| restore_database(&config, bytes, Store::open, Clock::default().now());
         assert!(
             restore(&backup[..backup.len() - 1]).unwrap_err().to_string().contains("cut short")
         );
         restore(&backup).unwrap();
-        let (first, _) = new.start(1).unwrap();
-        let next = new.group().propose(0).unwrap();
-        assert!(next.0 == 6 && next.1 > 1_000_000 * last.1, "{next:?}");
+        new.start(1);
+        let group: Stored = connect(&new, Role::Lease);
+        let count = group.propose(COUNT).unwrap();
+        let next = locate(&group);
+        assert!(count == 6 && next > 1_000_000 * last, "{count} at {next}");
 
-        let (address, data) = (free_addresses(1)[0].to_string(), new.folder.path().join("2"));
-        let config = GroupSetup::new().node(2, data).listen(&address).build().unwrap();
-        let build = |config| Builder::database(config, |it| Count::open(it, Arc::default()));
-        let second = Node::join_with(config, &new.addresses[0], build).unwrap();
-        let own = second.group::<OnDisk<Count>>().unwrap().within(LONG);
-        assert_eq!(own.read(0, Guarantee::Linearizable).unwrap().answer, 6);
-        let began = Instant::now();
-        while ask::status(&address, GROUP, LONG).unwrap().applied < next.1 {
-            assert!(began.elapsed() < LONG, "node 2 does not catch up");
-            thread::sleep(Duration::from_millis(20));
-        }
-        [second, first].into_iter().for_each(stop);
+        new.join(2, 1);
+        assert_eq!(stock(&group_of(&new, 2)), 6);
+        until("node 2 to catch up", || {
+            ask::status(&new.address(2), GROUP, PATIENCE).unwrap().applied >= next
+        });
     }
 }

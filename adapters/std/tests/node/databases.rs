@@ -1,165 +1,122 @@
 //! A cluster with a database for each group.
 
-use crate::database::{Count, LONG, stop};
-use crate::ports::free_addresses;
+use crate::clients::{connect, until};
+use crate::database::{COUNT, SLOW, Stored, locate, stock};
+use crate::groups::{create, direct, remove};
 use quorate_host::clock::Clock;
-use quorate_host::group::cluster::directory::{Command, DIRECTORY, Directory};
+use quorate_host::service::lease::table;
 use quorate_host::start::anew::restore_databases;
-use quorate_std::{
-    Builder, Client, Group, GroupId, GroupSetup, Guarantee, Node, OnDisk, ServerConfig, ask,
-};
+use quorate_kit::shop::{Call, Command, Hook, Store};
+use quorate_kit::sockets::{Nodes, State};
+use quorate_kit::{Kind, PATIENCE, Plan};
+use quorate_std::{Builder, GroupId, Node, OnDisk, Role, ask};
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, RwLock};
 use std::thread;
-use std::time::{Duration, Instant};
-use tempfile::TempDir;
+use std::time::Duration;
 
-struct Cluster {
-    folder: TempDir,
-    setup: GroupSetup,
-    addresses: Vec<String>,
+fn cluster(founders: u8, hook: Option<Hook>) -> Nodes {
+    let plan = Plan::of(Kind::Cluster)
+        .founders(founders)
+        .with(|group| group.replication_factor(3).election_timeout(Duration::from_millis(600)));
+    Nodes::new(plan).holding(State::Store(hook))
 }
 
-impl Cluster {
-    fn new(count: usize) -> Self {
-        let addresses = Vec::from_iter(free_addresses(count).iter().map(ToString::to_string));
-        let setup = GroupSetup::new()
-            .many_groups()
-            .replication_factor(3)
-            .election_timeout(Duration::from_millis(600));
-        let setup = (1..).zip(&addresses).fold(setup, |it, (id, address)| it.member(id, address));
-        Self { folder: tempfile::tempdir().unwrap(), setup, addresses }
-    }
+fn group(nodes: &Nodes, number: u64) -> Stored {
+    let first = connect::<OnDisk<Store>>(nodes, Role::Lease);
+    first.beside(GroupId::new(number)).unwrap().within(PATIENCE)
+}
 
-    fn config(&self, id: u64) -> ServerConfig {
-        self.setup.node(id, self.folder.path().join(id.to_string())).build().unwrap()
-    }
-
-    fn start(&self, id: u64) -> Node {
-        Node::run(Builder::databases(self.config(id), |_, it| Count::open(it, Arc::default())))
-            .unwrap()
-    }
-
-    fn direct(&self, command: Command) {
-        Client::<Directory>::new(&self.addresses, DIRECTORY, LONG)
-            .unwrap()
-            .command(command)
-            .unwrap();
-    }
-
-    fn create(&self, first: u64, last: u64) {
-        self.direct(Command::Create { first: GroupId::new(first), last: GroupId::new(last) });
-    }
-
-    fn group(&self, number: u64) -> Group<OnDisk<Count>> {
-        Group::connect(&self.setup, None)
-            .unwrap()
-            .beside(GroupId::new(number))
-            .unwrap()
-            .within(LONG)
-    }
-
-    /// Waits until a node has the databases of so many groups.
-    #[track_caller]
-    fn await_databases(&self, id: u64, count: usize) {
-        let (began, folder) = (Instant::now(), self.folder.path().join(format!("{id}/database")));
-        while folder.read_dir().unwrap().count() != count {
-            assert!(began.elapsed() < LONG, "node {id} has other databases");
-            thread::sleep(Duration::from_millis(20));
-        }
-    }
+/// Waits until a node has the databases of so many groups.
+#[track_caller]
+fn await_databases(nodes: &Nodes, id: u8, count: usize) {
+    let folder = nodes.folder(id).join("database");
+    until("the databases", || folder.read_dir().unwrap().count() == count);
 }
 
 #[test]
 fn a_slow_group_delays_no_other() {
-    let cluster = Cluster::new(3);
-    let running = [1, 2, 3].map(|id| cluster.start(id));
-    cluster.create(1, 2);
-    let [slow, fast] = [1, 2].map(|it| cluster.group(it));
-    assert_eq!([&slow, &fast].map(|it| it.propose(0).unwrap().0), [1, 1]);
+    let gate = Arc::new(RwLock::new(()));
+    let has_begun = Arc::new(AtomicBool::new(false));
+    let hook: Hook = Arc::new({
+        let gate = Arc::clone(&gate);
+        let has_begun = Arc::clone(&has_begun);
+        move |call| {
+            if matches!(call, Call::Apply(Command::Return(why)) if why == SLOW) {
+                has_begun.store(true, Relaxed);
+                drop(gate.read());
+            }
+            Ok(())
+        }
+    });
+    let nodes = cluster(3, Some(hook)).started();
+    direct(&nodes, create(1, 2));
+    let [slow, fast] = [1, 2].map(|it| group(&nodes, it));
+    assert_eq!([&slow, &fast].map(|it| it.propose(COUNT).unwrap()), [1, 1]);
     thread::scope(|scope| {
-        let waiting = scope.spawn(|| slow.propose(6_000).unwrap().0);
-        thread::sleep(Duration::from_millis(200));
-        (2..=20).for_each(|count| assert_eq!(fast.propose(0).unwrap().0, count));
-        assert_eq!(fast.read(0, Guarantee::Linearizable).unwrap().answer, 20);
+        let closed = gate.write().unwrap();
+        let waiting = scope.spawn(|| slow.propose(Command::Return(SLOW.to_owned())).unwrap());
+        until("the slow command", || has_begun.load(Relaxed));
+        (2..=20).for_each(|count| assert_eq!(fast.propose(COUNT), Ok(count)));
+        assert_eq!(stock(&fast), 20);
         assert!(!waiting.is_finished(), "the other group has waited");
+        drop(closed);
         assert_eq!(waiting.join().unwrap(), 2);
     });
-    running.into_iter().for_each(stop);
 }
 
 #[test]
 fn the_database_of_a_group_that_is_removed_goes() {
-    let cluster = Cluster::new(1);
-    let node = cluster.start(1);
-    cluster.create(1, 3);
-    (1..=3).for_each(|it| assert_eq!(cluster.group(it).propose(0).unwrap().0, 1));
-    cluster.direct(Command::Remove { first: GroupId::new(2), last: GroupId::new(2) });
-    cluster.await_databases(1, 2);
-    stop(node);
+    let mut nodes = cluster(1, None).started();
+    direct(&nodes, create(1, 3));
+    (1..=3).for_each(|it| assert_eq!(group(&nodes, it).propose(COUNT), Ok(1)));
+    direct(&nodes, remove(2));
+    await_databases(&nodes, 1, 2);
+    nodes.stop(1);
 
-    let refusal =
-        Node::run(Builder::database(cluster.config(1), |it| Count::open(it, Arc::default())));
+    let refusal = Node::run(Builder::database(nodes.config(1), Store::open));
     assert!(refusal.unwrap_err().to_string().contains("Builder::databases"));
-    let ServerConfig::Cluster(config) = cluster.config(1) else { panic!("it is a cluster's node") };
-    let refusal = Node::run(Builder::cluster(config, quorate_host::service::lease::table));
+    let refusal = Node::run(Builder::cluster(nodes.cluster_config(1), table));
     assert!(refusal.unwrap_err().to_string().contains("a node with a database"));
 
-    let node = cluster.start(1);
-    assert_eq!([1, 3].map(|it| cluster.group(it).propose(0).unwrap().0), [2, 2]);
-    stop(node);
+    nodes.start(1);
+    assert_eq!([1, 3].map(|it| group(&nodes, it).propose(COUNT).unwrap()), [2, 2]);
 }
 
 #[test]
 fn backups_begin_a_new_cluster_that_others_join() {
-    let lost = Cluster::new(1);
-    let node = lost.start(1);
-    lost.create(1, 2);
+    let mut lost = cluster(1, None).started();
+    direct(&lost, create(1, 2));
     let backup = |number: u64| {
-        (0..number).for_each(|_| _ = lost.group(number).propose(0).unwrap());
-        let (group, mut bytes) = (GroupId::new(number), Vec::new());
-        ask::Asker::default().export(&lost.addresses[0], group, LONG, &mut bytes).unwrap();
+        for _ in 0..number {
+            group(&lost, number).propose(COUNT).unwrap();
+        }
+        let group = GroupId::new(number);
+        let mut bytes = Vec::new();
+        ask::Asker::default().export(&lost.address(1), group, PATIENCE, &mut bytes).unwrap();
         (group, std::io::Cursor::new(bytes))
     };
     let backups = BTreeMap::from([backup(1), backup(2)]);
-    stop(node);
+    lost.stop(1);
 
-    let new = Cluster::new(1);
-    let ServerConfig::Cluster(config) = new.config(1) else { panic!("it is a cluster's node") };
-    restore_databases(
-        &config,
-        backups,
-        |it| Count::open(it, Arc::default()),
-        Clock::default().now(),
-    )
-    .unwrap();
-    let first = new.start(1);
-    new.create(3, 3);
-    let next = [1, 2, 3].map(|it| new.group(it).propose(0).unwrap());
-    assert!(next.map(|it| it.0) == [2, 3, 1] && next.iter().all(|it| it.1 > 1 << 40), "{next:?}");
-
-    let address = free_addresses(1)[0].to_string();
-    let config = GroupSetup::new()
-        .many_groups()
-        .node(2, new.folder.path().join("2"))
-        .listen(&address)
-        .build()
+    let mut new = cluster(1, None);
+    restore_databases(&new.cluster_config(1), backups, Store::open, Clock::default().now())
         .unwrap();
-    let ServerConfig::Cluster(mut config) = config else { panic!("it is a cluster's node") };
-    config.join.clone_from(&new.addresses);
-    let second = Node::run(Builder::databases(ServerConfig::Cluster(config), |_, it| {
-        Count::open(it, Arc::default())
-    }))
-    .unwrap();
-    for (group, (count, index)) in (1..).map(GroupId::new).zip(next) {
-        let began = Instant::now();
-        while !ask::status(&address, group, LONG).is_ok_and(|it| it.applied >= index) {
-            assert!(began.elapsed() < LONG, "node 2 does not get group {group}");
-            thread::sleep(Duration::from_millis(20));
-        }
-        let own = new.group(group.number());
-        assert_eq!(own.read(0, Guarantee::Linearizable).unwrap().answer, count);
+    new.start(1);
+    direct(&new, create(3, 3));
+    let counts = [1, 2, 3].map(|it| group(&new, it).propose(COUNT).unwrap());
+    let next = [1, 2, 3].map(|it| locate(&group(&new, it)));
+    assert!(counts == [2, 3, 1] && next.iter().all(|it| *it > 1 << 40), "{counts:?} at {next:?}");
+
+    new.plan = Plan::of(Kind::Cluster).founders(1);
+    new.join(2, 1);
+    for (number, (count, index)) in (1..).zip(counts.into_iter().zip(next)) {
+        until("node 2 to get the group", || {
+            let status = ask::status(&new.address(2), GroupId::new(number), PATIENCE);
+            status.is_ok_and(|it| it.applied >= index)
+        });
+        assert_eq!(stock(&group(&new, number)), count);
     }
-    new.await_databases(2, 3);
-    [second, first].into_iter().for_each(stop);
+    await_databases(&new, 2, 3);
 }

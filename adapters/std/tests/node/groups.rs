@@ -1,121 +1,70 @@
 //! Tests of nodes with many groups, with real ports and real disks.
 
-use crate::ports::free_addresses;
+use crate::clients::until;
 use quorate::id::{GroupId, NodeId};
-use quorate::lease::{Command, Name, Response, Table, Token};
-use quorate::time::Span;
-use quorate_host::config::cluster::Config;
+use quorate::lease::{Response, Table, Token};
 use quorate_host::group::cluster::HAS_MOVED;
 use quorate_host::group::cluster::directory::{self, DIRECTORY, Directory};
 use quorate_host::service::lease::{Query, table};
 use quorate_host::wire::protocol::{Member, Status};
+use quorate_kit::sockets::Nodes;
+use quorate_kit::{Kind, PATIENCE, Plan, await_some};
 use quorate_std::ask::{members, status};
 use quorate_std::client::{Client, Failure};
 use quorate_std::groups::Node;
-use std::fmt::Write as _;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-const LONG: Duration = Duration::from_secs(30);
 const SHORT: Duration = Duration::from_millis(800);
 
-/// Three nodes in this process.
-struct Nodes {
-    folder: tempfile::TempDir,
-    addresses: Vec<String>,
-    nodes: Vec<Option<Node>>,
+fn start(nodes: &mut Nodes, id: u8) {
+    nodes.adopt(id, Node::start(&nodes.cluster_config(id), table).unwrap());
 }
 
-impl Nodes {
-    fn start() -> Self {
-        let addresses = free_addresses(3).iter().map(ToString::to_string).collect();
-        let folder = tempfile::tempdir().unwrap();
-        let mut nodes = Self { folder, addresses, nodes: vec![None, None, None] };
-        (0..3).for_each(|at| nodes.run(at));
-        nodes
-    }
-
-    fn config(&self, at: usize) -> Config {
-        let address = &self.addresses[at];
-        let mut text = format!(
-            "[groups]\n[node]\nid = {}\nlisten = \"{address}\"\ndata = \"data{at}\"\n",
-            at + 1
-        );
-        for (other, address) in self.addresses.iter().enumerate() {
-            let _ = write!(text, "[[member]]\nid = {}\naddress = \"{address}\"\n", other + 1);
-        }
-        Config::parse("n.toml", &text, self.folder.path()).unwrap().unwrap()
-    }
-
-    fn run(&mut self, at: usize) {
-        self.nodes[at] = Some(Node::start(&self.config(at), table).unwrap());
-    }
-
-    fn stop(&mut self, at: usize) {
-        let node = self.nodes[at].take().unwrap();
-        node.stopper().stop();
-        node.wait().unwrap();
-    }
-
-    fn change(&self, command: directory::Command) -> directory::Response {
-        let mut client = Client::<Directory>::new(&self.addresses, DIRECTORY, LONG).unwrap();
-        client.command(command).unwrap()
-    }
-
-    fn acquire(&self, group: u64, holder: &str) -> Result<Response, Failure> {
-        let mut client = Client::<Table>::new(&self.addresses, GroupId::new(group), LONG)?;
-        let (scope, holder) = (Name::new("printer").unwrap(), Name::new(holder).unwrap());
-        client.command(Command::Acquire { scope, holder, duration: Span::secs(600) })
-    }
-
-    /// Waits until a node votes in a group, as the leader knows it.
-    fn await_voter(&self, at: usize, group: u64) {
-        let until = Instant::now() + LONG;
-        loop {
-            let all = (0..3).filter_map(|at| {
-                let address = &self.addresses[at..=at];
-                let leads = status(&address[0], GroupId::new(group), LONG).ok()?.role == "leader";
-                leads.then(|| members(address, GroupId::new(group), LONG).ok())?
-            });
-            let members: Vec<_> = all.flatten().collect();
-            let votes =
-                |it: &Member| it.node == at as u64 + 1 && it.role != "learner" && it.role != "none";
-            if members.iter().any(votes) {
-                return;
-            }
-            assert!(Instant::now() < until, "group {group}: {members:?}");
-            thread::sleep(Duration::from_millis(10));
-        }
-    }
-
-    /// The status of a node in a group, once it is as expected.
-    fn status(&self, at: usize, group: u64, is_expected: impl Fn(&Status) -> bool) -> Status {
-        let until = Instant::now() + LONG;
-        loop {
-            let found = status(&self.addresses[at], GroupId::new(group), LONG);
-            match found {
-                Ok(status) if is_expected(&status) => return status,
-                found => assert!(Instant::now() < until, "group {group}: {found:?}"),
-            }
-            thread::sleep(Duration::from_millis(10));
-        }
-    }
+fn three() -> Nodes {
+    let mut nodes = Nodes::new(Plan::of(Kind::Cluster));
+    (1..=3).for_each(|id| start(&mut nodes, id));
+    nodes
 }
 
-impl Drop for Nodes {
-    fn drop(&mut self) {
-        let running: Vec<Node> = self.nodes.iter_mut().filter_map(Option::take).collect();
-        running.iter().for_each(|node| node.stopper().stop());
-        running.into_iter().for_each(|node| drop(node.wait()));
-    }
+/// Sends a command to the directory.
+pub(crate) fn direct(nodes: &Nodes, command: directory::Command) -> directory::Response {
+    let mut client = Client::<Directory>::new(&nodes.addresses(), DIRECTORY, PATIENCE).unwrap();
+    client.command(command).unwrap()
 }
 
-fn range(first: u64, last: u64) -> (GroupId, GroupId) {
-    (GroupId::new(first), GroupId::new(last))
+pub(crate) fn create(first: u64, last: u64) -> directory::Command {
+    directory::Command::Create { first: GroupId::new(first), last: GroupId::new(last) }
 }
 
-fn create((first, last): (GroupId, GroupId)) -> directory::Command {
-    directory::Command::Create { first, last }
+pub(crate) fn remove(group: u64) -> directory::Command {
+    directory::Command::Remove { first: GroupId::new(group), last: GroupId::new(group) }
+}
+
+fn acquire(nodes: &Nodes, group: u64, holder: &str) -> Result<Response, Failure> {
+    let mut client = Client::<Table>::new(&nodes.addresses(), GroupId::new(group), PATIENCE)?;
+    client.command(crate::clients::acquire("printer", holder))
+}
+
+/// Waits until a node votes in a group, as the leader knows it.
+fn await_voter(nodes: &Nodes, id: u64, group: GroupId) {
+    let votes = |it: &Member| it.node == id && it.role != "learner" && it.role != "none";
+    let says_so = |address: String| {
+        status(&address, group, PATIENCE).is_ok_and(|it| it.role == "leader")
+            && members(&[address], group, PATIENCE).is_ok_and(|all| all.iter().any(votes))
+    };
+    until("a voter", || nodes.addresses().into_iter().any(says_so));
+}
+
+/// The status of a node in a group, once it is as expected.
+fn await_status(
+    nodes: &Nodes,
+    id: u8,
+    group: u64,
+    is_expected: impl Fn(&Status) -> bool,
+) -> Status {
+    await_some("a status", || {
+        status(&nodes.address(id), GroupId::new(group), PATIENCE).ok().filter(&is_expected)
+    })
 }
 
 fn token(response: Response) -> Token {
@@ -127,72 +76,70 @@ fn token(response: Response) -> Token {
 
 #[test]
 fn groups_are_created_used_and_removed_while_nodes_come_and_go() {
-    let mut nodes = Nodes::start();
-    assert_eq!(nodes.change(create(range(1, 40))), directory::Response::Done { changed: 40 });
-    assert_eq!(nodes.change(create(range(7, 7))), directory::Response::Done { changed: 0 });
+    let mut nodes = three();
+    assert_eq!(direct(&nodes, create(1, 40)), directory::Response::Done { changed: 40 });
+    assert_eq!(direct(&nodes, create(7, 7)), directory::Response::Done { changed: 0 });
     for group in [1, 2, 40] {
         // Each group has a table of its own.
-        token(nodes.acquire(group, "ann").unwrap());
-        assert!(matches!(nodes.acquire(group, "bob").unwrap(), Response::Held { .. }));
+        token(acquire(&nodes, group, "ann").unwrap());
+        assert!(matches!(acquire(&nodes, group, "bob").unwrap(), Response::Held { .. }));
     }
-    let missing = nodes.acquire(41, "ann").unwrap_err().to_string();
+    let missing = acquire(&nodes, 41, "ann").unwrap_err().to_string();
     assert!(missing.contains("quorate group create 41"), "{missing}");
 
-    nodes.stop(2);
-    assert_eq!(nodes.change(create(range(41, 41))), directory::Response::Done { changed: 1 });
-    let (first, last) = range(2, 2);
-    let remove = directory::Command::Remove { first, last };
-    assert_eq!(nodes.change(remove), directory::Response::Done { changed: 1 });
-    token(nodes.acquire(41, "ann").unwrap());
-    assert!(matches!(nodes.acquire(1, "bob").unwrap(), Response::Held { .. }));
+    nodes.stop(3);
+    assert_eq!(direct(&nodes, create(41, 41)), directory::Response::Done { changed: 1 });
+    assert_eq!(direct(&nodes, remove(2)), directory::Response::Done { changed: 1 });
+    token(acquire(&nodes, 41, "ann").unwrap());
+    assert!(matches!(acquire(&nodes, 1, "bob").unwrap(), Response::Held { .. }));
 
     // The node that was down learns both from the directory.
-    nodes.run(2);
-    let leader = nodes.status(0, 41, |it| it.role == "leader" || it.leader.is_some());
-    nodes.status(2, 41, |it| it.applied >= leader.commit);
-    nodes.stop(0);
-    assert!(matches!(nodes.acquire(41, "bob").unwrap(), Response::Held { .. }));
-    assert!(matches!(nodes.acquire(40, "bob").unwrap(), Response::Held { .. }));
-    let removed = nodes.acquire(2, "ann").unwrap_err().to_string();
+    start(&mut nodes, 3);
+    let leader = await_status(&nodes, 1, 41, |it| it.role == "leader" || it.leader.is_some());
+    await_status(&nodes, 3, 41, |it| it.applied >= leader.commit);
+    nodes.stop(1);
+    assert!(matches!(acquire(&nodes, 41, "bob").unwrap(), Response::Held { .. }));
+    assert!(matches!(acquire(&nodes, 40, "bob").unwrap(), Response::Held { .. }));
+    let removed = acquire(&nodes, 2, "ann").unwrap_err().to_string();
     assert!(removed.contains("group 2 was removed"), "{removed}");
-    assert_eq!(nodes.change(create(range(2, 2))), directory::Response::WasRemoved(GroupId::new(2)));
+    assert_eq!(direct(&nodes, create(2, 2)), directory::Response::WasRemoved(GroupId::new(2)));
 }
 
 #[test]
 fn a_node_that_lost_its_data_takes_part_only_after_it_was_replaced() {
-    let mut nodes = Nodes::start();
-    nodes.change(create(range(1, 3)));
-    token(nodes.acquire(3, "ann").unwrap());
-    nodes.stop(1);
-    let data = nodes.folder.path().join("data1");
-    let old = nodes.folder.path().join("old");
+    let mut nodes = three();
+    direct(&nodes, create(1, 3));
+    token(acquire(&nodes, 3, "ann").unwrap());
+    nodes.stop(2);
+    let data = nodes.folder(2);
+    let old = nodes.path("old");
     std::fs::rename(&data, &old).unwrap();
 
-    // With an empty folder it waits, and votes for nobody.
-    nodes.run(1);
-    nodes.stop(0);
-    let mut client = Client::<Table>::new(&nodes.addresses, GroupId::new(3), SHORT).unwrap();
+    // With an empty folder it waits, and casts no vote.
+    start(&mut nodes, 2);
+    nodes.stop(1);
+    let mut client = Client::<Table>::new(&nodes.addresses(), GroupId::new(3), SHORT).unwrap();
     client.query(Query::List { prefix: String::new() }).unwrap_err();
-    nodes.run(0);
+    start(&mut nodes, 1);
 
-    let replaced = nodes.change(directory::Command::Replace(NodeId::new(2)));
+    let replaced = direct(&nodes, directory::Command::Replace(NodeId::new(2)));
     assert_eq!(replaced, directory::Response::Done { changed: 1 });
-    let moved = nodes.nodes[1].take().unwrap().wait().unwrap_err().to_string();
+    let moved = nodes.await_end(2).unwrap_err().to_string();
     assert_eq!(moved, HAS_MOVED);
-    nodes.run(1);
+    start(&mut nodes, 2);
     for group in 0..=3 {
-        nodes.await_voter(1, group);
+        await_voter(&nodes, 2, GroupId::new(group));
     }
-    nodes.stop(2);
-    assert!(matches!(nodes.acquire(3, "bob").unwrap(), Response::Held { .. }));
+    nodes.stop(3);
+    assert!(matches!(acquire(&nodes, 3, "bob").unwrap(), Response::Held { .. }));
 
     // The former folder comes back.
-    nodes.stop(1);
+    nodes.stop(2);
     std::fs::remove_dir_all(&data).unwrap();
     std::fs::rename(&old, &data).unwrap();
-    nodes.run(2);
+    start(&mut nodes, 3);
     for _ in 0..2 {
-        let why = match Node::start(&nodes.config(1), table) {
+        let why = match Node::start(&nodes.cluster_config(2), table) {
             Ok(node) => node.wait().unwrap_err().to_string(),
             Err(error) => error.to_string(),
         };

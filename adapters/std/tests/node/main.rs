@@ -6,18 +6,17 @@
 mod alone;
 mod catching_up;
 mod client;
+mod clients;
 mod council;
 mod crowds;
 mod database;
 mod databases;
 mod groups;
 mod handle;
+mod handle_changes;
 mod hybrid;
 mod identity;
 mod long_state;
 mod members;
 mod service;
 mod without_quorum;
-
-#[path = "../../../host/tests/ports/mod.rs"]
-mod ports;

@@ -1,219 +1,176 @@
 //! What a service needs beside commands, on each kind of node: backups, readiness, progress and keys.
 
-use crate::database::{Count, LONG, stop};
-use crate::handle::shop::{
-    Command::{Deliver, Sell, Visit},
-    Shop,
-};
-use crate::handle::{CLERK, OPERATOR, address, hands_over, keys, refusal, state, tea, until};
-use quorate_std::application::Hosted;
+use crate::clients::{group_of, hands_over, is_watched, refusal, state, until};
+use crate::database::COUNT;
+use quorate_kit::shop::Command::{self, Deliver, Sell, Visit};
+use quorate_kit::shop::{Shop, Store, Summary};
+use quorate_kit::sockets::{Nodes, State, clerk, operator, with_clerk};
+use quorate_kit::{Kind, Plan, keys};
 use quorate_std::{
-    Application, Builder, Change, Group, GroupId, GroupSetup, Guarantee, Node, OnDisk, Recovery,
-    ServerConfig, recover, restore,
+    Application, Change, GroupId, GroupSetup, Guarantee, OnDisk, Recovery, ServerConfig, recover,
+    restore,
 };
-use std::fmt::Debug;
-use std::path::Path;
-use std::sync::Arc;
+use std::fs;
 use std::time::Duration;
 
 const ONE: GroupId = GroupId::new(1);
 const TWO: GroupId = GroupId::new(2);
+const ELECTION_TIMEOUT: Duration = Duration::from_millis(300);
 
-fn setup(is_cluster: bool) -> GroupSetup {
-    let setup = GroupSetup::new().election_timeout(Duration::from_millis(300));
-    if is_cluster { setup.many_groups() } else { setup }
-}
-
-fn handle<A: Application>(node: &Node) -> Group<A> {
-    node.group().unwrap().within(LONG)
-}
-
-fn shop(config: ServerConfig) -> Builder<Hosted<Shop>> {
-    Builder::application(config)
-}
-
-pub(crate) fn is_watched<A: Application>(node: &Node, group: &Group<A>, command: A::Command) {
-    until(|| node.ready().is_ok());
-    assert!(!node.metrics().unwrap().figures.is_empty());
-    let mut applied = group.applied();
-    let before = applied.next().unwrap().unwrap();
-    group.propose(command).unwrap();
-    assert!(applied.next().unwrap().unwrap() > before);
+fn two(kind: Kind) -> Plan {
+    Plan::of(kind).founders(2).with(|group| group.election_timeout(ELECTION_TIMEOUT))
 }
 
 /// Two nodes take a command twice, a backup, and the command again. One of them recovers, and a new one restores the backup.
-fn begins_anew<A: Application<Answer: PartialEq + Debug, Query: Clone>>(
-    is_cluster: bool,
-    builder: fn(ServerConfig) -> Builder<Hosted<A>>,
+fn begins_anew<A: Application<Command = Command, Query = Option<String>, Answer = Summary>>(
+    mut nodes: Nodes,
     recovery: fn(ServerConfig) -> Recovery,
-    (command, query): (&A::Command, &A::Query),
-    [saved, last]: [A::Answer; 2],
+    command: &Command,
 ) {
-    let folder = tempfile::tempdir().unwrap();
-    let (backup, setup) =
-        (folder.path().join("backup"), setup(is_cluster).member(1, address()).member(2, address()));
-    let config = |id, name| setup.node(id, folder.path().join(name)).build().unwrap();
-    let start = |id, name| Node::run(builder(config(id, name))).unwrap();
-    let read = |node: &Node| {
-        handle::<A>(node).read(query.clone(), Guarantee::Linearizable).unwrap().answer
+    let is_cluster = nodes.plan.kind.has_many();
+    let backup = nodes.path("backup");
+    let former = nodes.config(1);
+    let new = nodes.setup().node(1, nodes.path("new")).build().unwrap();
+    let after = |count| match command {
+        Visit(_) => Summary { visits: count, ..Summary::default() },
+        _ => Summary { stock: count, ..Summary::default() },
     };
-    let [first, second] = [start(1, "1"), start(2, "2")];
-    let group = handle::<A>(&first);
+    let read =
+        |nodes: &Nodes| group_of::<A>(nodes, 1).read(None, Guarantee::Linearizable).unwrap().answer;
+    nodes.start_all([1, 2]);
+    let group = group_of::<A>(&nodes, 1);
     if is_cluster {
         assert_eq!([group.create_groups(ONE, TWO), group.create_groups(ONE, TWO)], [Ok(2), Ok(0)]);
         group.beside(TWO).unwrap().propose(command.clone()).unwrap();
-        group.beside(TWO).unwrap().read(query.clone(), Guarantee::Linearizable).unwrap();
+        group.beside(TWO).unwrap().read(None, Guarantee::Linearizable).unwrap();
     } else {
         assert!(refusal(group.create_groups(ONE, TWO)).contains("many_groups"));
     }
-    for node in [&first, &second] {
-        handle::<A>(node).propose_once(b"order 7", command.clone()).unwrap();
+    for id in [1, 2] {
+        group_of::<A>(&nodes, id).propose_once(b"order 7", command.clone()).unwrap();
     }
-    is_watched(&first, &group, command.clone());
+    is_watched(nodes.on_threads(1), &group, command.clone());
     group.backup(&backup).unwrap();
     group.propose(command.clone()).unwrap();
-    assert_eq!(read(&first), last);
-    let committed = handle::<A>(&second).applied().next().unwrap().unwrap();
+    assert_eq!(read(&nodes), after(3));
+    let committed = group_of::<A>(&nodes, 2).applied().next().unwrap().unwrap();
     group.applied().find(|it| *it.as_ref().unwrap() >= committed);
-    stop(first);
-    assert!(second.ready().is_err());
-    assert!(refusal(recover(recovery(config(1, "1")))).contains("still runs"));
-    assert!(refusal(restore(recovery(config(1, "new")), &backup)).contains("still runs"));
-    stop(second);
+    nodes.stop(1);
+    assert!(nodes.on_threads(2).ready().is_err());
+    assert!(refusal(recover(recovery(former.clone()))).contains("still runs"));
+    assert!(refusal(restore(recovery(new.clone()), &backup)).contains("still runs"));
+    nodes.stop(2);
 
-    assert!(refusal(restore(recovery(config(1, "1")), &backup)).contains("use an empty folder"));
-    assert!(refusal(recover(recovery(config(1, "new")))).contains("holds no data"));
+    assert!(refusal(restore(recovery(former.clone()), &backup)).contains("use an empty folder"));
+    assert!(refusal(recover(recovery(new.clone()))).contains("holds no data"));
     // As after a crash before the first sync of a database: only the log has the commands.
-    for it in std::fs::read_dir(folder.path().join("1/database")).into_iter().flatten() {
+    for it in fs::read_dir(nodes.folder(1).join("database")).into_iter().flatten() {
         let path = it.unwrap().path();
-        std::fs::remove_file(if is_cluster { path.join("count") } else { path }).unwrap();
+        fs::remove_file(if is_cluster { path.join(Store::FILE) } else { path }).unwrap();
     }
-    assert!(recover(recovery(config(1, "1"))).unwrap().former.unwrap().exists());
-    assert!(refusal(recover(recovery(config(1, "1")))).contains("recovered before"));
+    assert!(recover(recovery(former.clone())).unwrap().former.unwrap().exists());
+    assert!(refusal(recover(recovery(former.clone()))).contains("recovered before"));
     if is_cluster {
-        std::fs::remove_file(backup.join("group-2.backup")).unwrap();
-        assert!(refusal(restore(recovery(config(1, "new")), &backup)).contains("group 2"));
+        fs::remove_file(backup.join("group-2.backup")).unwrap();
+        assert!(refusal(restore(recovery(new.clone()), &backup)).contains("group 2"));
     }
-    let empty = restore(recovery(config(1, "new")).accept_missing(), &backup).unwrap().empty;
+    let empty = restore(recovery(new.clone()).accept_missing(), &backup).unwrap().empty;
     assert_eq!(empty, Vec::from_iter(is_cluster.then_some(TWO)));
-    for (name, state) in [("1", last), ("new", saved)] {
-        let node = start(1, name);
-        assert_eq!(read(&node), state);
-        let group = handle::<A>(&node);
+    for (config, count) in [(former, 3), (new, 2)] {
+        nodes.start_with(1, config).unwrap();
+        assert_eq!(read(&nodes), after(count));
+        let group = group_of::<A>(&nodes, 1);
         group.beside(TWO).unwrap_or(group).propose(command.clone()).unwrap();
-        stop(node);
+        nodes.stop(1);
     }
 }
 
 #[test]
 fn a_raft_group_begins_anew() {
-    begins_anew(
-        false,
-        shop,
-        Recovery::application::<Shop>,
-        (&Deliver(tea(), 1), &tea()),
-        [(2, 0), (3, 0)],
-    );
+    begins_anew::<Shop>(Nodes::new(two(Kind::Raft)), Recovery::application::<Shop>, &Deliver(1));
 }
 
 #[test]
 fn a_cluster_begins_anew() {
-    begins_anew(true, shop, Recovery::application::<Shop>, (&Visit, &tea()), [(0, 2), (0, 3)]);
-}
-
-fn open(folder: &Path) -> Result<Count, quorate_std::database::Error> {
-    Count::open(folder, Arc::default())
+    begins_anew::<Shop>(Nodes::new(two(Kind::Cluster)), Recovery::application::<Shop>, &Visit(1));
 }
 
 #[test]
 fn a_database_begins_anew() {
-    begins_anew::<OnDisk<Count>>(
-        false,
-        |it| Builder::database(it, open),
-        |it| Recovery::database(it, open),
-        (&0, &0),
-        [2, 3],
-    );
+    let nodes = Nodes::new(two(Kind::Raft)).holding(State::Store(None));
+    begins_anew::<OnDisk<Store>>(nodes, |it| Recovery::database(it, Store::open), &COUNT);
 }
 
 #[test]
 fn a_cluster_of_databases_begins_anew() {
-    begins_anew::<OnDisk<Count>>(
-        true,
-        |it| Builder::databases(it, |_, it| open(it)),
-        |it| Recovery::databases(it, |_, it| open(it)),
-        (&0, &0),
-        [2, 3],
-    );
+    let nodes = Nodes::new(two(Kind::Cluster)).holding(State::Store(None));
+    let recovery = |config| Recovery::databases(config, |_, folder| Store::open(folder));
+    begins_anew::<OnDisk<Store>>(nodes, recovery, &COUNT);
 }
 
-fn begins_anew_among_liars(is_cluster: bool) {
-    let folder = tempfile::tempdir().unwrap();
-    let backup = folder.path().join("backup");
-    let [lost, new, other] = [10, 20, 30].map(|base| {
-        let it =
-            setup(is_cluster).client(CLERK, keys(CLERK).public()).operator(keys(OPERATOR).public());
-        let it = it.request_timeout(Duration::from_secs(4));
-        (
-            (1..=4).fold(it, |it, id| {
-                it.signing_member(id, address(), address(), keys(base + id).public())
-            }),
-            base,
-        )
-    });
-    let config = |(setup, base): &(GroupSetup, u64), id: u64| {
-        setup
-            .node(id, folder.path().join((base + id).to_string()))
-            .keys(keys(base + id))
-            .build()
-            .unwrap()
+/// The group of these nodes, in which member N has the keys of the number `base + N`.
+fn with_other_keys(nodes: &Nodes, base: u8) -> GroupSetup {
+    let add = |group: GroupSetup, id: u8| {
+        let council = nodes.council_address(id);
+        group.signing_member(id.into(), nodes.address(id), council, keys(base + id).public())
     };
-    let start = |site| [1, 2, 3, 4].map(|id| Node::run(shop(config(site, id))).unwrap());
-    let nodes = start(&lost);
-    let group = handle::<Shop>(&nodes[0]).signed_by(keys(CLERK)).unwrap();
-    if is_cluster {
-        assert!(refusal(group.create_groups(ONE, ONE)).contains("only its operator"));
-        assert_eq!(group.signed_by(keys(OPERATOR)).unwrap().create_groups(ONE, ONE), Ok(1));
-    }
-    assert!(refusal(group.propose_once(b"1", Deliver(tea(), 9))).contains("put an id"));
-    group.propose(Deliver(tea(), 9)).unwrap();
-    assert_eq!([(); 2].map(|()| group.propose_once(b"2", Sell(tea()))), [Ok(true), Ok(true)]);
-    is_watched(&nodes[0], &group, Sell(tea()));
-    assert!(refusal(handle::<Shop>(&nodes[0]).backup(&backup)).contains("call `signed_by`"));
-    group.backup(&backup).unwrap();
-    nodes.into_iter().for_each(stop);
+    let without_members = nodes.plan.clone().founders(0);
+    (1..=4).fold(without_members.group(&|_| String::new(), &|_| String::new()), add)
+}
 
-    let founder = |id| Recovery::application::<Shop>(config(&new, id));
-    assert!(refusal(recover(founder(1))).contains("restore a backup"));
-    assert!(refusal(restore(founder(1), &backup)).contains("call `trusting`"));
-    restore(founder(1).trusting(&other.0), &backup).unwrap_err();
-    let mut position = None;
-    for id in 1..=4 {
-        position = restore(founder(id).trusting(&lost.0).at(position), &backup).unwrap().position;
+fn begins_anew_among_liars(kind: Kind) {
+    let plan = Plan::of(kind).with(|group| {
+        with_clerk(group).election_timeout(ELECTION_TIMEOUT).request_timeout(Duration::from_secs(4))
+    });
+    let mut lost = Nodes::new(plan.clone()).started();
+    let backup = lost.path("backup");
+    let group = group_of::<Shop>(&lost, 1).signed_by(clerk()).unwrap();
+    if kind.has_many() {
+        assert!(refusal(group.create_groups(ONE, ONE)).contains("only its operator"));
+        assert_eq!(group.signed_by(operator()).unwrap().create_groups(ONE, ONE), Ok(1));
     }
-    assert!(refusal(restore(founder(1).trusting(&lost.0), &backup)).contains("exists"));
-    let nodes = start(&new);
-    assert_eq!(state(&handle(&nodes[0])), (7, 0));
-    nodes.into_iter().for_each(stop);
+    assert!(refusal(group.propose_once(b"1", Deliver(9))).contains("put an id"));
+    group.propose(Deliver(9)).unwrap();
+    assert_eq!([(); 2].map(|()| group.propose_once(b"2", Sell(1))), [Ok(8), Ok(8)]);
+    is_watched(lost.on_threads(1), &group, Sell(1));
+    assert!(refusal(group_of::<Shop>(&lost, 1).backup(&backup)).contains("call `signed_by`"));
+    group.backup(&backup).unwrap();
+    lost.stop_all();
+
+    let mut new = Nodes::new(plan.clone());
+    let setup = with_other_keys(&new, 20);
+    let configs = [1, 2, 3, 4].map(|id| new.node(&setup, id).keys(keys(20 + id)).build().unwrap());
+    let founder = |config: &ServerConfig| Recovery::application::<Shop>(config.clone());
+    let first = || founder(&configs[0]);
+    assert!(refusal(recover(first())).contains("restore a backup"));
+    assert!(refusal(restore(first(), &backup)).contains("call `trusting`"));
+    restore(first().trusting(&with_other_keys(&Nodes::new(plan), 30)), &backup).unwrap_err();
+    let mut position = None;
+    for config in &configs {
+        let founder = founder(config).trusting(&lost.setup()).at(position);
+        position = restore(founder, &backup).unwrap().position;
+    }
+    assert!(refusal(restore(first().trusting(&lost.setup()), &backup)).contains("exists"));
+    for (id, config) in (1..).zip(configs) {
+        new.start_with(id, config).unwrap();
+    }
+    assert_eq!(state(&group_of(&new, 1)), (7, 0));
 }
 
 #[test]
 fn a_hybrid_group_begins_anew() {
-    begins_anew_among_liars(false);
+    begins_anew_among_liars(Kind::Hybrid);
 }
 
 #[test]
 fn a_hybrid_cluster_begins_anew() {
-    begins_anew_among_liars(true);
+    begins_anew_among_liars(Kind::HybridCluster);
 }
 
 #[test]
 fn leadership_that_is_won_again_has_a_higher_term() {
-    let (folder, setup) =
-        (tempfile::tempdir().unwrap(), setup(false).member(1, address()).member(2, address()));
-    let config = |id: u64| setup.node(id, folder.path().join(id.to_string())).build().unwrap();
-    let nodes = [1, 2].map(|id| Node::run(shop(config(id))).unwrap());
-    let group = handle(&nodes[0]);
+    let nodes = Nodes::new(two(Kind::Raft)).started();
+    let group = group_of(&nodes, 1);
     let mut terms = group.changes().filter_map(|it| match it.unwrap() {
         Change::Term { term, .. } => Some(term),
         _ => None,
@@ -223,17 +180,15 @@ fn leadership_that_is_won_again_has_a_higher_term() {
     hands_over(&group, 2);
     hands_over(&group, 1);
     assert!(terms.next() > first);
-    nodes.into_iter().for_each(stop);
 }
 
 #[test]
 fn a_node_without_the_group_follows_one_that_has_it() {
-    let folder = tempfile::tempdir().unwrap();
-    let setup = setup(true).replication_factor(1).member(1, address()).member(2, address());
-    let config = |id: u64| setup.node(id, folder.path().join(id.to_string())).build().unwrap();
-    let nodes = [1, 2].map(|id| Node::run(shop(config(id))).unwrap());
-    handle::<Shop>(&nodes[0]).create_groups(ONE, ONE).unwrap();
-    until(|| handle::<Shop>(&nodes[0]).members().is_ok_and(|it| it.len() == 1));
-    nodes.iter().for_each(|it| is_watched::<Shop>(it, &handle(it), Sell(tea())));
-    nodes.into_iter().for_each(stop);
+    let nodes = Nodes::new(two(Kind::Cluster).with(|group| group.replication_factor(1))).started();
+    let group = |id| group_of::<Shop>(&nodes, id);
+    group(1).create_groups(ONE, ONE).unwrap();
+    until("one member", || group(1).members().is_ok_and(|it| it.len() == 1));
+    for id in [1, 2] {
+        is_watched(nodes.on_threads(id), &group(id), Sell(1));
+    }
 }

@@ -1,9 +1,12 @@
 //! Shutdown of nodes, and dropped connections.
 
-use crate::group::{GROUP, Group, LONG};
-use crate::tally::Tally;
+use crate::clients::{connect, figure, on_tokio, order, orders, raft, until};
+use quorate_host::service::lease::table;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Hello, Request, Welcome};
+use quorate_kit::PATIENCE;
+use quorate_kit::sockets::{Nodes, OnTokio, Runtime};
+use quorate_std::ask::status;
 use quorate_tokio::Node;
 use std::io::Write as _;
 use std::net::TcpStream;
@@ -11,115 +14,127 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_leader_hands_leadership_over_when_it_shuts_down() {
-    succeeds_once(async || hands_over(Group::start(3, 2_000, &Tally::default()).await).await).await;
+    succeeds_once(async || hands_over(Runtime::Tokio).await).await;
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_leader_on_threads_hands_leadership_over_too() {
-    succeeds_once(async || hands_over(Group::start_on_threads(3, 2_000, &Tally::default())).await)
-        .await;
+    succeeds_once(async || hands_over(Runtime::Threads).await).await;
 }
 
-/// For a limit of time that a faulty node misses every time, and a correct one only while the machine stands still.
+/// For an attempt that a faulty node fails every time, and a correct one only if the machine stands still for an election timeout.
 async fn succeeds_once(attempt: impl AsyncFn() -> bool) {
     let began = Instant::now();
     while !attempt().await {
-        assert!(began.elapsed() < 2 * LONG, "no attempt was in time");
+        assert!(began.elapsed() < PATIENCE, "no attempt has succeeded");
     }
 }
 
-async fn hands_over(mut group: Group<Tally>) -> bool {
-    // Without a handover clients would wait at least for an election timeout. A handover takes a few
-    // messages.
-    let election_timeout = Duration::from_secs(2);
-    let handle = group.handle();
-    handle.propose(0).await.unwrap();
-    let leader = group.leader().await;
-    let (stop, asked) = (Arc::new(AtomicBool::new(false)), handle.clone());
-    let stopping = Arc::clone(&stop);
-    let client = tokio::spawn(async move {
-        let (mut longest, mut last, mut count) = (Duration::ZERO, Instant::now(), 0_u64);
-        while !stopping.load(Ordering::Relaxed) {
-            count += 1;
-            asked.propose(count).await.unwrap();
-            longest = longest.max(last.elapsed());
-            last = Instant::now();
+/// A node begins with a pre-vote when its election timeout has passed, and without one when the leader has asked it.
+async fn timeouts_of(nodes: &Nodes, followers: [u8; 2]) -> [u64; 2] {
+    let count = async |id| figure(nodes, id, "pre_votes_started").await;
+    [count(followers[0]).await, count(followers[1]).await]
+}
+
+/// Whether a new term has begun before the leader's end, and no follower has waited for its election timeout.
+async fn hands_over(runtime: Runtime) -> bool {
+    let plan = raft(3).with(|group| group.election_timeout(Duration::from_secs(2)));
+    let mut nodes = Nodes::new(plan).on(runtime).started();
+    let handle = connect(&nodes);
+    order(&handle, 0).await.unwrap();
+    let leader = nodes.leader();
+    let followers = [leader % 3 + 1, (leader + 1) % 3 + 1];
+    let term_of =
+        |nodes: &Nodes, id| status(&nodes.address(id), nodes.group(), PATIENCE).unwrap().term;
+    let term = term_of(&nodes, leader);
+    let timeouts = timeouts_of(&nodes, followers).await;
+    let is_over = Arc::new(AtomicBool::new(false));
+    let client = tokio::spawn({
+        let is_over = Arc::clone(&is_over);
+        let handle = handle.clone();
+        async move {
+            let mut count = 0;
+            while !is_over.load(Ordering::Relaxed) {
+                count += 1;
+                order(&handle, count).await.unwrap();
+            }
+            count
         }
-        (longest, count)
     });
-    let (ended, took) = group.shut_down(leader).await;
-    ended.unwrap();
-    let next = group.leader().await;
-    assert_ne!(next, leader);
-    // Waits until the new leader has committed some more commands.
-    let seen = handle.read(()).await.unwrap().len();
-    while handle.read(()).await.unwrap().len() < seen + 10 {}
-    stop.store(true, Ordering::Relaxed);
-    let (gap, count) = client.await.unwrap();
-    println!("shutdown took {took:?}; longest gap of a client {gap:?}; {count} requests");
-    assert_eq!(
-        handle.read(()).await.unwrap().len() as u64,
-        count + 1,
-        "each command was applied once"
-    );
-    took.max(gap) < election_timeout / 2
+    nodes.stop(leader);
+    let has_successor = followers.iter().any(|id| term_of(&nodes, *id) > term);
+    assert_ne!(nodes.leader(), leader);
+    let seen = orders(&handle).await.len();
+    until("commands of the new leader", async || orders(&handle).await.len() >= seen + 10).await;
+    is_over.store(true, Ordering::Relaxed);
+    let count = client.await.unwrap();
+    assert_eq!(orders(&handle).await.len() as u64, count + 1, "each command was applied once");
+    has_successor && timeouts_of(&nodes, followers).await == timeouts
 }
 
 #[tokio::test]
 async fn a_leader_without_a_possible_successor_stops_after_an_election_timeout() {
-    let election_timeout = Duration::from_millis(1_000);
+    const ELECTION_TIMEOUT: Duration = Duration::from_secs(1);
     succeeds_once(async || {
-        let mut group = Group::start(2, 1_000, &Tally::default()).await;
-        group.handle().propose(1).await.unwrap();
-        let leader = group.leader().await;
-        group.agreement_of(2).await;
-        group.kill(3 - leader);
-        let (ended, took) = group.shut_down(leader).await;
-        ended.unwrap();
-        took < election_timeout * 2
+        let plan = raft(2).with(|group| group.election_timeout(ELECTION_TIMEOUT));
+        let mut nodes = on_tokio(plan).started();
+        order(&connect(&nodes), 1).await.unwrap();
+        let leader = nodes.leader();
+        nodes.await_agreement();
+        nodes.kill(3 - leader);
+        let began = Instant::now();
+        nodes.stop(leader);
+        began.elapsed() < ELECTION_TIMEOUT * 2
     })
     .await;
 }
 
 #[tokio::test]
 async fn a_stopped_node_has_released_its_port_and_data_folder() {
-    let group: Group<Tally> = Group::stopped(1, 150);
+    let nodes = Nodes::new(raft(1));
     for run in 1..=3 {
-        let node = Node::start(&group.config(1), Tally::default()).await.expect("both are free");
-        assert_eq!(node.handle().propose(run).await, Ok(run), "earlier commands are still there");
+        let node = Node::run(quorate_kit::sockets::shop(nodes.config(1))).await;
+        let node = node.expect("both are free");
+        let count = order(&node.handle().within(PATIENCE), run).await;
+        assert_eq!(count, Ok(run), "earlier commands are still there");
         let silent = TcpStream::connect(node.address()).unwrap();
         node.shutdown().await.unwrap();
         drop(silent);
     }
-    // A dropped node stops in the background.
-    drop(Node::start(&group.config(1), Tally::default()).await.unwrap());
-    let began = Instant::now();
-    while Node::start(&group.config(1), Tally::default()).await.is_err() {
-        assert!(began.elapsed() < LONG);
+    // A dropped node stops in the background. So does one whose runtime is dropped.
+    let nodes = Nodes::new(raft(1));
+    let config = nodes.raft_config(1);
+    drop(
+        OnTokio::run(quorate_tokio::Builder::raft(config.clone(), Default::default(), table()))
+            .unwrap(),
+    );
+    for _ in 0..2 {
+        until("a free folder", async || Node::start(&config, table()).await.is_ok()).await;
     }
 }
 
 #[tokio::test]
 async fn a_client_that_does_not_read_is_dropped() {
-    let group = Group::start(1, 150, &Tally::default()).await;
-    group.handle().propose(1).await.unwrap();
-    let mut stream = TcpStream::connect(group.address(1)).unwrap();
-    stream.set_write_timeout(Some(LONG)).unwrap();
-    stream.write_all(&frame::encode(Kind::Hello, GROUP, &Hello::Client).unwrap()).unwrap();
-    let welcome = frame::read(&mut stream, &mut Vec::new(), Kind::Hello, GROUP).unwrap();
+    let nodes = on_tokio(raft(1)).started();
+    let group = nodes.group();
+    order(&connect(&nodes), 1).await.unwrap();
+    let mut stream = TcpStream::connect(nodes.address(1)).unwrap();
+    stream.set_write_timeout(Some(PATIENCE)).unwrap();
+    stream.write_all(&frame::encode(Kind::Hello, group, &Hello::Client).unwrap()).unwrap();
+    let welcome = frame::read(&mut stream, &mut Vec::new(), Kind::Hello, group).unwrap();
     assert!(matches!(welcome, Welcome::Here { .. }));
     let request = Request::<u64, ()> { number: 1, ask: Ask::Status };
-    let requests = frame::encode(Kind::Request, GROUP, &request).unwrap().repeat(100);
+    let requests = frame::encode(Kind::Request, group, &request).unwrap().repeat(100);
     let began = Instant::now();
     let failure = loop {
         if let Err(error) = stream.write_all(&requests) {
             break error.kind();
         }
-        assert!(began.elapsed() < LONG, "the node still reads from the client");
+        assert!(began.elapsed() < PATIENCE, "the node still reads from the client");
     };
     use std::io::ErrorKind::{BrokenPipe, ConnectionReset};
     assert!(matches!(failure, ConnectionReset | BrokenPipe), "{failure:?}");
-    assert_eq!(group.handle().propose(2).await, Ok(2));
+    assert_eq!(order(&connect(&nodes), 2).await, Ok(2));
 }

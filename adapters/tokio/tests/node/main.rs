@@ -5,17 +5,12 @@
 mod application;
 mod asking;
 mod changes;
+mod clients;
 mod council;
 mod ending;
-mod group;
 mod hybrid;
 mod leases;
 mod members;
 mod service;
-mod shop;
 mod sizes;
-mod tally;
 mod without_quorum;
-
-#[path = "../../../host/tests/ports/mod.rs"]
-mod ports;

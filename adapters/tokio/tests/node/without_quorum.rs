@@ -1,49 +1,27 @@
 //! A test of nodes on tokio that go on without a quorum.
 
-use crate::ports::free_addresses;
-use crate::tally::Tally;
+use crate::clients::{acquire, connect, name, on_tokio, raft, until};
 use quorate::data::{Command, Response};
-use quorate::lease::{self, Name, Table};
+use quorate::lease::{self, Table};
 use quorate::time::Span;
 use quorate_host::config::settings::Settings;
 use quorate_host::service::data::{Answer, Beside, Query};
 use quorate_host::service::either::Extended;
-use quorate_host::service::lease::table;
-use quorate_tokio::{Config, Failure, GroupId, Handle, Node, SESSIONS};
-use std::fmt::Write as _;
-use std::fs;
-use std::path::Path;
+use quorate_host::service::lease::{self as leases, table};
+use quorate_kit::PATIENCE;
+use quorate_kit::sockets::{self, Nodes, OnTokio};
+use quorate_tokio::{Failure, Handle, Node, SESSIONS};
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
-const PATIENCE: Duration = Duration::from_secs(60);
-
 type State = Beside<Table>;
 
-/// The configuration files of three nodes, and the nodes' addresses.
-pub(crate) fn files(folder: &Path) -> (Vec<String>, Vec<String>) {
-    let addresses: Vec<_> = free_addresses(3).iter().map(ToString::to_string).collect();
-    let mut group = String::new();
-    for (id, address) in (1..).zip(&addresses) {
-        writeln!(group, "[[member]]\nid = {id}\naddress = \"{address}\"").unwrap();
-    }
-    let write = |(id, address): (usize, &String)| {
-        let path = folder.join(format!("{id}.toml"));
-        let node = format!("[node]\nid = {id}\nlisten = \"{address}\"\ndata = \"{id}\"\n");
-        fs::write(&path, node + &group).unwrap();
-        path.to_str().unwrap().to_owned()
+fn start_mergeable(nodes: &mut Nodes, id: u8) {
+    let config = nodes.raft_config(id);
+    let starting = async move {
+        Node::start_mergeable(&config, Settings::default(), State::new(table()), None).await
     };
-    ((1..).zip(&addresses).map(write).collect(), addresses)
-}
-
-async fn start(file: &str) -> Node<State> {
-    let file = Path::new(file);
-    let (config, settings) = (Config::load(file).unwrap(), Settings::load(file).unwrap());
-    Node::start_mergeable(&config, settings, State::new(table()), None).await.unwrap()
-}
-
-fn name(text: &str) -> Name {
-    Name::new(text).unwrap()
+    nodes.adopt(id, OnTokio::start(starting).unwrap());
 }
 
 /// Adds to the counter, and returns it.
@@ -65,20 +43,19 @@ async fn count(handle: &Handle<State>) -> (i64, Option<Span>) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_takes_changes_without_a_quorum_and_the_group_merges_them() {
-    let folder = tempfile::tempdir().unwrap();
-    let (files, addresses) = files(folder.path());
-    let first = start(&files[0]).await;
-    let (second, third) = (start(&files[1]).await, start(&files[2]).await);
-    let group = Handle::<State>::new(&addresses, GroupId::new(1), PATIENCE).unwrap();
+    let mut nodes = Nodes::new(raft(3));
+    (1..=3).for_each(|id| start_mergeable(&mut nodes, id));
+    let group = connect::<State>(&nodes);
     // An ordinary command, because the client repeats only such a one after an election.
     group
         .propose(Extended::Second(Command::Add { name: name("visits"), amount: 1 }))
         .await
         .unwrap();
-    second.shutdown().await.unwrap();
-    third.shutdown().await.unwrap();
+    nodes.await_agreement();
+    nodes.stop(2);
+    nodes.stop(3);
 
-    let alone = Handle::<State>::new(&addresses, GroupId::new(1), PATIENCE).unwrap();
+    let alone = connect(&nodes);
     let answered = async {
         loop {
             match add(&alone, 10).await {
@@ -96,56 +73,48 @@ async fn a_node_takes_changes_without_a_quorum_and_the_group_merges_them() {
     let refused =
         alone.within(Duration::from_millis(300)).propose(Extended::Second(add_more)).await;
     assert!(matches!(refused, Err(Failure::NoAnswer { .. })), "{refused:?}");
-    let (scope, holder, duration) = (name("db"), name("ann"), Span::secs(60));
-    let acquire = lease::Command::Acquire { scope, holder, duration };
-    let refused = alone.propose_anyway(Extended::First(acquire)).await.unwrap_err().to_string();
+    let refused = alone.propose_anyway(Extended::First(acquire("db", "ann"))).await;
+    let refused = refused.unwrap_err().to_string();
     assert!(refused.contains("no quorum, which this command needs"), "{refused}");
 
-    let (second, third) = (start(&files[1]).await, start(&files[2]).await);
-    let merged = async { while count(&group).await != (11, None) {} };
-    timeout(PATIENCE, merged).await.unwrap();
-    for node in [first, second, third] {
-        node.shutdown().await.unwrap();
-    }
+    (2..=3).for_each(|id| start_mergeable(&mut nodes, id));
+    until("the merge", async || count(&group).await == (11, None)).await;
+    nodes.stop_all();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_state_machine_is_read_at_once_while_other_requests_wait() {
-    let folder = tempfile::tempdir().unwrap();
-    let (files, addresses) = files(folder.path());
-    let start = async |file: &str| {
-        Node::start(&Config::load(Path::new(file)).unwrap(), Tally::default()).await.unwrap()
-    };
-    let (first, second, third) =
-        (start(&files[0]).await, start(&files[1]).await, start(&files[2]).await);
-    let group = Handle::<Tally>::new(&addresses, GroupId::new(1), 10 * PATIENCE).unwrap();
-    assert_eq!(group.propose(7).await, Ok(1));
-    let is_everywhere = async || {
-        let all: Vec<_> = group.status().await.into_iter().map(|it| it.1.unwrap()).collect();
-        all.iter().all(|it| it.last == all[0].applied)
-    };
-    timeout(PATIENCE, async { while !is_everywhere().await {} }).await.unwrap();
-    second.shutdown().await.unwrap();
-    third.shutdown().await.unwrap();
+    let all = || leases::Query::List { prefix: String::new() };
+    let mut nodes = on_tokio(raft(3)).holding(sockets::State::Leases).started();
+    let group = connect::<Table>(&nodes).within(10 * PATIENCE);
+    let granted = group.propose(acquire("one", "ann")).await;
+    assert!(matches!(granted, Ok(lease::Response::Granted { .. })), "{granted:?}");
+    nodes.await_agreement();
+    nodes.stop(2);
+    nodes.stop(3);
     let lost = Instant::now();
-    first.shutdown().await.unwrap();
+    nodes.stop(1);
     // The leader has closed the connection. Once the handle has seen that, it knows that no node has received this.
     tokio::time::sleep(Duration::from_millis(500)).await;
     let brief = group.within(Duration::from_millis(300));
-    assert!(matches!(brief.propose(8).await, Err(Failure::NoAnswer { .. })));
+    assert!(matches!(brief.propose(acquire("two", "ann")).await, Err(Failure::NoAnswer { .. })));
 
-    let first = start(&files[0]).await;
+    nodes.start(1);
     for group in std::iter::repeat_n(group.clone(), 2 * SESSIONS) {
-        tokio::spawn(async move { group.read(()).await });
+        tokio::spawn(async move { group.read(all()).await });
     }
     for _ in 0..2 {
         let least = Span::from(lost.elapsed());
-        let (numbers, age) = timeout(PATIENCE, group.read_anyway(())).await.unwrap().unwrap();
-        assert!(numbers == [7] && age >= Some(least), "{numbers:?}, {age:?}, {least:?}");
+        let (answer, age) = timeout(PATIENCE, group.read_anyway(all())).await.unwrap().unwrap();
+        let is_first = matches!(&answer, leases::Answer::Leases(held) if held.len() == 1);
+        assert!(is_first && age >= Some(least), "{answer:?}, {age:?}, {least:?}");
     }
-    let refused = timeout(PATIENCE, group.propose_anyway(9)).await.unwrap().unwrap_err();
+    let refused = timeout(PATIENCE, group.propose_anyway(acquire("three", "ann")))
+        .await
+        .unwrap()
+        .unwrap_err();
     assert!(refused.to_string().contains("no quorum, which this command needs"), "{refused}");
-    let failure = timeout(PATIENCE, brief.read(())).await.unwrap().unwrap_err();
+    let failure = timeout(PATIENCE, brief.read(all())).await.unwrap().unwrap_err();
     assert!(failure.to_string().contains("other requests were under way"), "{failure}");
-    first.shutdown().await.unwrap();
+    nodes.stop(1);
 }

@@ -1,6 +1,6 @@
 //! A member that lies to the others.
 
-use super::nodes::GROUP;
+use super::changes::GROUP;
 use quorate::id::Members;
 use quorate::lease::{Command, Table};
 use quorate::pbft::{Message, Phase, Value, Vote};

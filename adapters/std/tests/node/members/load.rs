@@ -1,9 +1,9 @@
 //! A client that acquires leases while the members change, and what the nodes know of them.
 
-use super::nodes::{CLIENT, GROUP, Site, connect, wait_for};
+use super::changes::{GROUP, connect};
+use crate::clients::{acquire, name, until};
 use quorate::group::Decree;
-use quorate::lease::{Command, Name, Response, Table, Token};
-use quorate::time::Span;
+use quorate::lease::{Name, Response, Table, Token};
 use quorate_host::clock::Clock;
 use quorate_host::config::hybrid::Config;
 use quorate_host::group::council::{Answered, Asked};
@@ -14,6 +14,7 @@ use quorate_host::server::ServerContext;
 use quorate_host::service::lease::table;
 use quorate_host::start::hybrid::{Opened, open};
 use quorate_host::work::{Wires, Work};
+use quorate_kit::sockets::{CLERK, clerk};
 use quorate_std::Client;
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
@@ -22,12 +23,8 @@ use std::time::Duration;
 /// How long the client waits for an answer. After that it connects again, because the members may have changed.
 const BRIEFLY: Duration = Duration::from_secs(3);
 
-pub(crate) fn acquire(scope: Name) -> Command {
-    Command::Acquire { scope, holder: holder(), duration: Span::secs(600) }
-}
-
 fn holder() -> Name {
-    Name::new("ann").unwrap()
+    name("ann")
 }
 
 /// The token of the lease that the client has.
@@ -52,19 +49,20 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    pub(crate) fn start(site: &Site, config: &Config) -> Self {
-        let (granted, is_wanted) = (Granted::default(), Arc::new(()));
-        let (all, wanted) = (Arc::clone(&granted), Arc::downgrade(&is_wanted));
-        let (key, config) = (site.client(), config.clone());
+    pub(crate) fn start(config: Config) -> Self {
+        let granted = Granted::default();
+        let all = Arc::clone(&granted);
+        let is_wanted = Arc::new(());
+        let wanted = Arc::downgrade(&is_wanted);
         let nodes: Vec<_> = config.node.members.iter().map(|it| it.address.clone()).collect();
         let mut normal = Client::<Table>::new(&nodes, GROUP, BRIEFLY).unwrap();
         let thread = thread::spawn(move || {
-            let mut critical = connect(&config, &key, CLIENT, BRIEFLY);
+            let mut critical = connect(&config, clerk(), CLERK, BRIEFLY);
             for nth in 0.. {
-                let scope = Name::new(&format!("load{nth}")).unwrap();
+                let scope = format!("load{nth}");
                 // A lying leader can lose this command, so the client makes certain of it with a critical one.
-                let _ = normal.command(acquire(scope));
-                let asked = Asked::<_, ()>::Command(Decree::Critical(acquire(scope)));
+                let _ = normal.command(acquire(&scope, "ann"));
+                let asked = Asked::<_, ()>::Command(Decree::Critical(acquire(&scope, "ann")));
                 let token = loop {
                     if wanted.strong_count() == 0 {
                         return;
@@ -74,10 +72,10 @@ impl Load {
                             break token_in(response);
                         }
                         Ok(other) => panic!("{other:?}"),
-                        Err(_) => critical = connect(&config, &key, CLIENT, BRIEFLY),
+                        Err(_) => critical = connect(&config, clerk(), CLERK, BRIEFLY),
                     }
                 };
-                all.lock().unwrap().push((scope, token));
+                all.lock().unwrap().push((name(&scope), token));
             }
         });
         Self { granted, is_wanted, thread }
@@ -87,7 +85,7 @@ impl Load {
     pub(crate) fn wait(&self) {
         let count = || self.granted.lock().unwrap().len();
         let before = count();
-        wait_for(|| (count() > before + 1).then_some(()));
+        until("more leases", || count() > before + 1);
     }
 
     /// Stops the thread. Returns the leases that were granted.

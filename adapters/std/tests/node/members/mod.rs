@@ -1,39 +1,55 @@
 //! Tests of changes of the members of a group that tolerates lying members.
 
+mod changes;
 mod liar;
 mod load;
-mod nodes;
 
-use load::{Load, acquire, check_leases};
-use nodes::{GROUP, PATIENCE, Running, Site, change, find, join, present, wait_for};
+use crate::clients::{acquire, client, until};
+use changes::{GROUP, change, find, join, present, start, start_liar};
+use load::{Load, check_leases};
 use quorate::group::Answer;
 use quorate::id::{Members, Slot};
-use quorate::lease::{Name, Response, Table};
-use quorate_host::config::hybrid::Config;
+use quorate::lease::{Response, Table};
 use quorate_host::start::hybrid::{enter, has_entered};
 use quorate_host::wire::diagnostics;
-use quorate_std::{Client, ask};
+use quorate_kit::sockets::{Nodes, State, with_clerk};
+use quorate_kit::{Kind, PATIENCE, Plan, await_some};
+use quorate_std::ask;
+use std::time::Duration;
+
+/// Four nodes found a group, and stop. From then on each configuration lists all nodes up to the number `most`.
+fn found(most: u8) -> Nodes {
+    let plan = Plan::of(Kind::Hybrid)
+        .with(|group| with_clerk(group).id(9).request_timeout(Duration::from_millis(500)));
+    let mut nodes = Nodes::new(plan).holding(State::Leases);
+    // The first start writes down who has founded the group.
+    for id in 1..=4 {
+        nodes.start(id);
+        nodes.stop(id);
+    }
+    nodes.plan.founders = most;
+    nodes
+}
 
 #[test]
 fn a_node_joins_and_another_leaves_and_no_lease_is_lost() {
-    let site = Site::found(5);
-    let configs = site.configs(5);
-    let mut nodes: Vec<_> = configs[..4].iter().cloned().map(Running::start).collect();
-    let clients: Vec<_> = configs[0].node.members.iter().map(|it| it.address.clone()).collect();
-    let mut client = Client::<Table>::new(&clients, GROUP, PATIENCE).unwrap();
+    let mut nodes = found(5);
+    (1..=4).for_each(|id| start(&mut nodes, id));
+    let mut client = client::<Table>(&nodes);
     let mut acquire = |scope| {
-        let granted = client.command(acquire(Name::new(scope).unwrap())).unwrap();
+        let granted = client.command(acquire(scope, "ann")).unwrap();
         assert!(matches!(granted, Response::Granted { .. }), "{granted:?}");
     };
     acquire("one");
 
-    let new = &configs[4];
-    assert_eq!(find(new, &clients[0], |_, it| it), None, "it is no member yet");
+    let new = &nodes.hybrid_config(5);
+    let first = nodes.address(1);
+    assert_eq!(find(new, &first, |_, it| it), None, "it is no member yet");
     assert!(!has_entered(new).unwrap());
     let few = Members::first(3);
-    assert_eq!(change(new, &site, few), Answer::TooManyNew);
-    assert_eq!(change(new, &site, Members::first(5)), Answer::Noted);
-    let found = wait_for(|| find(new, &clients[0], |_, it| it));
+    assert_eq!(change(new, few), Answer::TooManyNew);
+    assert_eq!(change(new, Members::first(5)), Answer::Noted);
+    let found = await_some("the generation", || find(new, &first, |_, it| it));
     assert_eq!((found.number(), found.members()), (1, Members::first(5)));
     // The proof counts only as a whole.
     for place in [10, 100, 200, 400, 800] {
@@ -44,79 +60,73 @@ fn a_node_joins_and_another_leaves_and_no_lease_is_lost() {
             }
             it
         };
-        assert_eq!(find(new, &clients[0], spoil), None, "character {place}");
+        assert_eq!(find(new, &first, spoil), None, "character {place}");
     }
     enter(new, &found).unwrap();
     assert!(has_entered(new).unwrap());
-    nodes.push(Running::start(new.clone()));
+    start(&mut nodes, 5);
     acquire("two");
 
     // The first node leaves, and the second one stops. So the fifth one is needed for a quorum.
     let rest = Members::first(5).without(Slot::new(0));
-    assert_eq!(change(new, &site, rest), Answer::Noted);
-    wait_for(|| present(new).filter(|it| it.members.len() == 4));
-    nodes.remove(1).end();
+    assert_eq!(change(new, rest), Answer::Noted);
+    until("four members", || present(new).is_some_and(|it| it.members.len() == 4));
+    nodes.stop(2);
     acquire("three");
-    nodes.into_iter().for_each(Running::end);
 }
 
 /// Waits until all these nodes take part in the newest epoch.
-fn wait_until_equal(configs: &[&Config]) {
-    let epoch = |config: &&Config| {
-        let line = ask::epoch(&config.node.node.listen, GROUP, PATIENCE).ok().flatten()?;
+fn wait_until_equal(nodes: &Nodes, ids: &[u8]) {
+    let epoch = |id: &u8| {
+        let line = ask::epoch(&nodes.address(*id), GROUP, PATIENCE).ok().flatten()?;
         line.starts_with("takes part").then_some(line)
     };
-    wait_for(|| {
-        let epochs: Option<Vec<_>> = configs.iter().map(epoch).collect();
-        epochs.filter(|it| it.windows(2).all(|pair| pair[0] == pair[1]))
+    until("one epoch", || {
+        let epochs: Option<Vec<_>> = ids.iter().map(epoch).collect();
+        epochs.is_some_and(|it| it.windows(2).all(|pair| pair[0] == pair[1]))
     });
 }
 
 #[test]
 fn a_group_with_a_liar_grows_to_seven_and_shrinks_under_load() {
-    let site = Site::found(8);
-    let configs = site.configs(8);
+    let mut nodes = found(8);
+    let config = nodes.hybrid_config(1);
     let slot = |id: u8| Slot::new(id - 1);
-    let start = |id: usize| Some(Running::start(configs[id - 1].clone()));
-    let mut nodes =
-        vec![Some(Running::start_liar(configs[0].clone())), start(2), start(3), start(4)];
-    let load = Load::start(&site, &configs[0]);
+    start_liar(&mut nodes, 1);
+    (2..=4).for_each(|id| start(&mut nodes, id));
+    let load = Load::start(config.clone());
     load.wait();
-    let change_to = |members: Members| {
-        assert_eq!(change(&configs[0], &site, members), Answer::Noted);
-    };
+    let change_to = |members: Members| assert_eq!(change(&config, members), Answer::Noted);
     for count in 5..=7 {
-        change_to(Members::first(count));
-        nodes.push(Some(join(&configs[count - 1], &configs[1].node.node.listen)));
+        change_to(Members::first(count.into()));
+        join(&mut nodes, count, 2);
         load.wait();
     }
     // The eighth node replaces the second.
     let members = Members::first(8).without(slot(2));
     change_to(members);
-    nodes.push(Some(join(&configs[7], &configs[2].node.node.listen)));
+    join(&mut nodes, 8, 3);
     load.wait();
-    nodes[1].take().into_iter().for_each(Running::end);
+    nodes.stop(2);
 
     // Seven members tolerate two that are stopped. The liar is one of them.
-    for id in [1, 3] {
-        nodes[id - 1].take().into_iter().for_each(Running::end);
-    }
+    nodes.stop(1);
+    nodes.stop(3);
     load.wait();
-    let addresses: Vec<_> = configs.iter().map(|it| it.node.node.listen.clone()).collect();
-    let mut client = Client::<Table>::new(&addresses, GROUP, PATIENCE).unwrap();
-    let granted = client.command(acquire(Name::new("normal").unwrap())).unwrap();
+    let granted = client::<Table>(&nodes).command(acquire("normal", "ann")).unwrap();
     assert!(matches!(granted, Response::Granted { .. }), "{granted:?}");
-    nodes[0] = Some(Running::start_liar(configs[0].clone()));
-    nodes[2] = start(3);
+    start_liar(&mut nodes, 1);
+    start(&mut nodes, 3);
     load.wait();
 
-    let members = members.without(slot(4));
-    change_to(members);
-    wait_for(|| present(&configs[0]).filter(|it| it.members.len() == 6));
+    change_to(members.without(slot(4)));
+    until("six members", || present(&config).is_some_and(|it| it.members.len() == 6));
     load.wait();
     let leases = load.end();
-    let configs: Vec<_> = members.iter().map(|it| &configs[it.position()]).collect();
-    wait_until_equal(&configs);
-    nodes.into_iter().flatten().for_each(Running::end);
-    configs.iter().for_each(|config| check_leases(config, &leases));
+    let rest = [1, 3, 5, 6, 7, 8];
+    wait_until_equal(&nodes, &rest);
+    nodes.stop_all();
+    for id in rest {
+        check_leases(&nodes.hybrid_config(id), &leases);
+    }
 }

@@ -176,28 +176,6 @@ commands! {
     _ => FirstCommands [Deliver, Sell] []
 }
 
-/// A counter that can overflow.
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub(super) struct Counter(i64);
-
-impl Application for Counter {
-    type Command = i64;
-    type Response = i64;
-    type Query = ();
-    type Answer = i64;
-
-    const KIND: &'static str = "counter";
-
-    fn apply(&mut self, _: Position, amount: &i64) -> i64 {
-        self.0 = self.0.checked_add(*amount).expect("attempt to add with overflow"); // `+=` in a debug build
-        self.0
-    }
-
-    fn answer(&self, (): &()) -> i64 {
-        self.0
-    }
-}
-
 /// The stock of the shop in one file.
 pub(super) struct Store {
     file: PathBuf,

@@ -9,26 +9,24 @@ mod divergence;
 mod encodings;
 mod operating;
 mod panics;
+mod releases;
 mod shapes;
 mod shop;
-mod site;
 mod versions;
 
-#[path = "../../../host/tests/ports/mod.rs"]
-mod ports;
-
+use quorate_kit::sockets::{Nodes, Running, clerk, operator, with_clerk};
+use quorate_kit::{Kind, PATIENCE, Plan, await_some};
 use quorate_tokio::application::{Former, Hosted};
 use quorate_tokio::database::{Commit, Error, Note};
 use quorate_tokio::quorate_host::clock::Clock;
-use quorate_tokio::quorate_host::group::cluster::directory::{self, Directory};
 use quorate_tokio::quorate_host::storage::backup::{self, Survivor};
 use quorate_tokio::{
-    Application, Builder, Class, Database, Failure, Group, GroupId, GroupSetup, Guarantee, Keys,
-    Node, NodeId, OnDisk, Position, ServerConfig,
+    Application, Builder, Class, Database, Failure, Group, GroupId, GroupSetup, Guarantee, Node,
+    NodeId, OnDisk, Position, Stopped,
 };
+use releases::*;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use shop::*;
-use site::*;
 use std::collections::{BTreeMap, HashMap};
 use std::io::{Read, Write};
 use std::net::TcpStream;

@@ -3,9 +3,9 @@
 use super::*;
 
 fn a_query_that_panics_leaves_a_quorum(kind: Kind) {
-    let site = Site::new(kind, &["first"; 3]);
+    let site = Releases::new(kind, &["first"; 3]);
     site.send(Deliver(10)).unwrap();
-    site.ask(Query::PerHead(0)).unwrap_err();
+    site.ask(10 * SECOND, Query::PerHead(0)).unwrap_err();
     assert!(site.ended() < 2, "one read has ended {} of 3 nodes", site.ended());
     assert_eq!(site.stock(), Ok(10));
 }
@@ -18,11 +18,12 @@ fn a_query_that_panics_does_not_end_the_group() {
 
 #[test]
 fn a_command_that_panics_is_named() {
-    let site = Site::new(Raft, &["counter"]);
-    let counter = site.client::<Counter>();
-    wait(counter.propose(1)).unwrap();
-    let _ = wait(counter.within(5 * SECOND).propose(i64::MAX));
-    let goes_on = wait(counter.within(5 * SECOND).propose(1)) == Ok(2);
+    let site = Releases::new(Raft, &[OTHER_APPLICATION]);
+    let other = site.client::<quorate_kit::shop::Shop>();
+    let deliver = quorate_kit::shop::Command::Deliver;
+    wait(other.propose(deliver(1))).unwrap();
+    let _ = wait(other.within(5 * SECOND).propose(deliver(i64::MAX)));
+    let goes_on = wait(other.within(5 * SECOND).propose(deliver(1))) == Ok(2);
     assert!(
         goes_on || site.says(&["entry ", "position ", "index ", &i64::MAX.to_string()]),
         "{:?}",
@@ -32,9 +33,9 @@ fn a_command_that_panics_is_named() {
 
 #[test]
 fn a_command_that_panics_stops_no_other_group() {
-    let site = Site::new(Cluster, &["first"]);
+    let site = Releases::new(Cluster, &["first"]);
     let other = site.client::<Shop>().beside(GroupId::new(2)).unwrap();
     wait(other.propose(Deliver(1))).and_then(|_| site.send(Deliver(10))).unwrap();
     let _ = site.send_within(5 * SECOND, Share(0));
-    assert_eq!(wait(other.within(8 * SECOND).propose(Deliver(1))), Ok(Response::Stock(2)));
+    assert_eq!(wait(other.propose(Deliver(1))), Ok(Response::Stock(2)));
 }

@@ -3,14 +3,14 @@
 use super::*;
 
 fn a_hash_map_in_a_command_loses_nothing(kind: Kind) {
-    let site = Site::new(kind, &["first"; 4]);
+    let site = Releases::new(kind, &["first"; 4]);
     site.send(Deliver(10)).unwrap();
     let wanted = match site.send(DeliverAll((0..20).map(|it| (it, 1)).collect())) {
         Err(Failure::Refused(_)) => 110,
         other => other.map(|_| 130).unwrap(),
     };
     assert_eq!(site.send(Deliver(100)), Ok(Response::Stock(wanted)));
-    site.send_within(2 * LONG, Audit(())).unwrap();
+    site.send(Audit(())).unwrap();
     assert_eq!(site.stock().unwrap(), wanted, "acknowledged commands are gone");
 }
 
@@ -23,7 +23,7 @@ fn a_hash_map_in_a_command_loses_nothing_in_a_hybrid_group() {
 /// A session keeps a response with a field that `skip_serializing_if` leaves out.
 #[test]
 fn an_unreadable_response_does_not_spoil_the_snapshot() {
-    let mut site = Site::new(Cluster, &["first"]);
+    let mut site = Releases::new(Cluster, &["first"]);
     site.send(Deliver(10)).unwrap();
     let _ = site.send_within(5 * SECOND, PrintLabel(()));
     let _ = site.fill_log(1_200);
@@ -33,7 +33,7 @@ fn an_unreadable_response_does_not_spoil_the_snapshot() {
 
 #[test]
 fn an_unreadable_state_is_not_called_too_large() {
-    let site = Site::new(Cluster, &["first"]);
+    let site = Releases::new(Cluster, &["first"]);
     let outcome = site.send(AddLabel(())).and_then(|_| site.fill_log(2_200));
     assert!(
         matches!(&outcome, Err(Failure::Refused(why)) if !why.contains("MiB")) || outcome.is_ok(),
@@ -43,8 +43,8 @@ fn an_unreadable_state_is_not_called_too_large() {
 
 #[test]
 fn a_command_with_json_works_or_is_refused() {
-    let site = Site::new(Raft, &["first"]);
+    let site = Releases::new(Raft, &["first"]);
     site.send(Deliver(10)).unwrap();
-    let outcome = site.send_within(8 * SECOND, Import(serde_json::json!({ "tea": 1 })));
+    let outcome = site.send(Import(serde_json::json!({ "tea": 1 })));
     assert!(matches!(outcome, Ok(_) | Err(Failure::Refused(_))), "{outcome:?}");
 }

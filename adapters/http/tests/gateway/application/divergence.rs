@@ -6,10 +6,10 @@ const DIFFER: &[&str] = &["differ", "diverge", "determinis", "mismatch", "digest
 
 #[test]
 fn replicas_that_differ_are_noticed() {
-    let site = Site::new(Cluster, &["first"; 3]);
+    let site = Releases::new(Cluster, &["first"; 3]);
     site.send(Draw(())).unwrap();
     let _ = site.fill_log(1_200);
-    let is_noticed = soon(20 * SECOND, || site.says(DIFFER));
+    let is_noticed = soon(PATIENCE, || site.says(DIFFER));
     assert!(
         is_noticed,
         "no log says so, and the nodes answer {:?}",
@@ -19,8 +19,8 @@ fn replicas_that_differ_are_noticed() {
 
 #[test]
 fn members_of_a_hybrid_group_that_differ_are_noticed() {
-    let site = Site::new(Hybrid, &["first"; 4]);
-    site.send_within(2 * LONG, Audit(())).and_then(|_| site.send(Draw(()))).unwrap();
+    let site = Releases::new(Hybrid, &["first"; 4]);
+    site.send(Audit(())).and_then(|_| site.send(Draw(()))).unwrap();
     let outcomes = format!("{:?}", [(); 2].map(|()| site.send_within(10 * SECOND, Audit(()))));
     assert!(site.says(DIFFER) || DIFFER.iter().any(|it| outcomes.contains(it)), "{outcomes}");
 }

@@ -1,104 +1,19 @@
 //! A gateway beside a real node, asked over real sockets.
 
-#[path = "gateway/connections.rs"]
+mod application;
 mod connections;
-#[path = "gateway/grants.rs"]
 mod grants;
-#[path = "gateway/names.rs"]
 mod names;
-#[path = "gateway/readiness.rs"]
 mod readiness;
+mod served;
 
-use quorate_host::config::{Config, settings::Settings};
-use quorate_host::server::Builder;
-use quorate_host::service::data::Beside;
 use quorate_host::service::lease::table;
-use quorate_http::{Gateway, serve};
-use quorate_tokio::{GroupId, Node};
+use quorate_kit::PATIENCE;
+use served::{Served, alone, rest_of, start_node};
 use std::time::Duration;
-use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
-
-/// A group of one node, and the address of its gateway.
-struct Group {
-    _node: Node<Beside<quorate::lease::Table>>,
-    _folder: TempDir,
-    http: String,
-    /// The address of the node.
-    node: String,
-}
-
-/// A status code and a body.
-type Answer = (u16, String);
-
-impl Group {
-    async fn start() -> Self {
-        Self::start_with(&[]).await
-    }
-
-    /// The gateway is also given these nodes.
-    async fn start_with(others: &[String]) -> Self {
-        Self::start_beside(others, "", table()).await
-    }
-
-    /// The node's file also has these members, and the node has this table.
-    async fn start_beside(others: &[String], members: &str, table: quorate::lease::Table) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-        let address = format!("127.0.0.1:{port}");
-        let text = format!(
-            "[node]\nid = 1\nlisten = \"{address}\"\ndata = \"data\"\n[[member]]\nid = 1\naddress = \"{address}\"\n{members}"
-        );
-        let config = Config::parse("node.toml", &text, folder.path()).unwrap();
-        let node =
-            Node::run(Builder::raft(config.clone(), Settings::default(), Beside::new(table)))
-                .await
-                .unwrap();
-        let nodes = [std::slice::from_ref(&address), others].concat();
-        let gateway = Gateway::new(&nodes, GroupId::new(config.group.id), Duration::from_secs(20));
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let http = listener.local_addr().unwrap().to_string();
-        tokio::spawn(serve(listener, gateway.unwrap().routes(), 100));
-        Self { _node: node, _folder: folder, http, node: address }
-    }
-
-    /// Sends a request with these headers, and reads the answer to its end.
-    async fn ask(&self, request: &str, headers: &str, body: &str) -> Answer {
-        let answer = self.exchange(request, headers, body).await;
-        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-        (head.split(' ').nth(1).unwrap().parse().unwrap(), body.to_owned())
-    }
-
-    /// The same, and returns the answer with its head.
-    async fn exchange(&self, request: &str, headers: &str, body: &str) -> String {
-        rest_of(self.send(request, headers, body).await).await
-    }
-
-    /// Sends a request, and returns its connection.
-    async fn send(&self, request: &str, headers: &str, body: &str) -> TcpStream {
-        let mut stream = TcpStream::connect(&self.http).await.unwrap();
-        let text = format!(
-            "{request} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\nContent-Length: {}\r\n{headers}\r\n{body}",
-            self.http,
-            body.len()
-        );
-        stream.write_all(text.as_bytes()).await.unwrap();
-        stream
-    }
-
-    async fn get(&self, path: &str) -> Answer {
-        self.ask(&format!("GET {path}"), "", "").await
-    }
-}
-
-/// Reads until the server closes the connection.
-async fn rest_of(mut stream: TcpStream) -> String {
-    let mut answer = String::new();
-    timeout(Duration::from_secs(60), stream.read_to_string(&mut answer)).await.unwrap().unwrap();
-    answer
-}
 
 const ANN: &str = r#"{"holder": "ann", "duration_ms": 60000}"#;
 const BOB: &str = r#"{"holder": "bob", "duration_ms": 60000}"#;
@@ -112,7 +27,7 @@ fn number(body: &str, name: &str) -> u64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lease_is_acquired_renewed_and_released() {
-    let group = Group::start().await;
+    let group = Served::start().await;
     let (code, body) = group.ask("PUT /v1/leases/db", "", ANN).await;
     assert_eq!(code, 200, "{body}");
     let token = number(&body, "token");
@@ -135,7 +50,7 @@ async fn a_lease_is_acquired_renewed_and_released() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repeated_request_with_a_key_takes_effect_once() {
-    let group = Group::start().await;
+    let group = Served::start().await;
     let key = "Idempotency-Key: start-of-job-7\r\n";
     let first = group.ask("PUT /v1/leases/db", key, ANN).await;
     assert_eq!(first.0, 200, "{}", first.1);
@@ -162,7 +77,7 @@ async fn a_repeated_request_with_a_key_takes_effect_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn data_are_counted_written_and_collected() {
-    let group = Group::start().await;
+    let group = Served::start().await;
     assert_eq!(
         group.ask("POST /v1/data/page/count", "", r#"{"amount": -3}"#).await.1,
         r#"{"count":-3}"#
@@ -180,7 +95,7 @@ async fn data_are_counted_written_and_collected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_continues_after_the_last_event() {
-    let group = Group::start().await;
+    let group = Served::start().await;
     for scope in ["one", "two"] {
         assert_eq!(group.ask(&format!("PUT /v1/leases/{scope}"), "", ANN).await.0, 200);
     }
@@ -190,8 +105,7 @@ async fn a_watch_continues_after_the_last_event() {
     stream.write_all(request.as_bytes()).await.unwrap();
     let (mut text, mut bytes) = (String::new(), [0; 4_096]);
     while !text.contains("\"two\"") {
-        let read =
-            timeout(Duration::from_secs(20), stream.read(&mut bytes)).await.unwrap().unwrap();
+        let read = timeout(PATIENCE, stream.read(&mut bytes)).await.unwrap().unwrap();
         text += str::from_utf8(&bytes[..read]).unwrap();
     }
     assert!(text.contains("event: granted") && !text.contains("\"one\""), "{text}");
@@ -199,7 +113,7 @@ async fn a_watch_continues_after_the_last_event() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn health_metrics_and_the_page_are_shown() {
-    let group = Group::start().await;
+    let group = Served::start().await;
     assert_eq!(group.ask("PUT /v1/leases/db", "", ANN).await.0, 200);
     assert_eq!(group.get("/livez").await.0, 200);
     assert_eq!(group.get("/readyz").await.0, 200);
@@ -257,7 +171,9 @@ async fn health_metrics_and_the_page_are_shown() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_status_has_only_members() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let group = Group::start_with(&[silent.local_addr().unwrap().to_string()]).await;
+    let nodes = start_node(alone(), table());
+    let addresses = [nodes.address(1), silent.local_addr().unwrap().to_string()];
+    let group = Served::through(nodes, &addresses, Duration::from_secs(20)).await;
     assert_eq!(group.ask("PUT /v1/leases/db", "", ANN).await.0, 200);
     let rows: Vec<serde_json::Value> = serde_json::from_str(&group.get("/status").await.1).unwrap();
     assert!(rows.len() == 1 && rows[0]["node"] == 1, "{rows:?}");
@@ -265,7 +181,7 @@ async fn the_status_has_only_members() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn wrong_requests_are_refused_with_a_reason() {
-    let group = Group::start().await;
+    let group = Served::start().await;
     let long = format!("PUT /v1/leases/{}", "x".repeat(256));
     let large = " ".repeat(17 << 10);
     for (request, headers, body, code) in [
@@ -302,7 +218,7 @@ async fn wrong_requests_are_refused_with_a_reason() {
 /// The description names exactly the requests that are answered.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_description_has_every_request() {
-    let group = Group::start().await;
+    let group = Served::start().await;
     let description: serde_json::Value =
         serde_json::from_str(&group.get("/openapi.json").await.1).unwrap();
     let paths = description["paths"].as_object().unwrap();
@@ -325,8 +241,10 @@ async fn the_description_has_every_request() {
 async fn a_request_that_needs_no_quorum_waits_behind_none_that_does() {
     // The second member accepts connections, and says nothing.
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let member = format!("[[member]]\nid = 2\naddress = \"{}\"\n", silent.local_addr().unwrap());
-    let group = std::sync::Arc::new(Group::start_beside(&[], &member, table()).await);
+    let address = silent.local_addr().unwrap().to_string();
+    let nodes = start_node(alone().with(move |group| group.member(2, &address)), table());
+    let addresses = [nodes.address(1)];
+    let group = std::sync::Arc::new(Served::through(nodes, &addresses, 2 * PATIENCE).await);
     for group in std::iter::repeat_n(group.clone(), 40) {
         tokio::spawn(async move { group.get("/v1/data/visits").await });
     }
@@ -346,5 +264,5 @@ async fn a_request_that_needs_no_quorum_waits_behind_none_that_does() {
             assert_eq!(group.get(&format!("/v1/data?timeout_ms={wrong}")).await.0, 400);
         }
     };
-    timeout(Duration::from_secs(15), asked).await.expect("sooner than the gateway's timeout");
+    timeout(PATIENCE, asked).await.expect("sooner than the gateway's timeout");
 }
