@@ -2,8 +2,9 @@
 //!
 //! The kinds are letters: Raft, hybrid, Byzantine, cluster, and `m` for many groups among liars.
 
-use crate::folder::Folder;
-use crate::program::quorate;
+use crate::program::{PROGRAM, quorate};
+use quorate_kit::free_addresses;
+use quorate_kit::processes::Folder;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -97,7 +98,7 @@ fn advice_names_only_commands_that_work_on_its_kinds() {
 
 #[test]
 fn the_program_refuses_a_command_exactly_for_the_kinds_that_lack_it() {
-    let (folder, port) = (Folder::new(), crate::ports::free_addresses(1)[0].port());
+    let (folder, port) = (Folder::new(PROGRAM), free_addresses(1)[0].port());
     let nodes = [1, 2, 3, 4].map(|it| format!("127.62.0.{it}:{port}"));
     let liars = "--tolerates byzantine";
     for (kind, options) in

@@ -1,8 +1,8 @@
 //! What a node, `check` and `keys` do with certificates that are wrong, near their end, or from the user's own authority.
 
-use crate::folder::Folder;
-use crate::ports::free_addresses;
-use crate::program::await_some;
+use crate::groups::{launch, raft};
+use quorate_kit::processes::Folder;
+use quorate_kit::{Kind, await_some, free_addresses};
 use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use rcgen::{CertificateParams, DnType, Issuer, KeyPair};
 use std::fs::File;
@@ -14,13 +14,6 @@ const CHECK: &str = "check --config node1.toml";
 
 fn now() -> u64 {
     SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs()
-}
-
-/// A folder with the files of a group of one node, and the node's address.
-fn group_of_one(options: &str) -> (Folder, String) {
-    let (folder, address) = (Folder::new(), free_addresses(1)[0].to_string());
-    folder.run(&format!("init --addresses {address}{options}")).done();
-    (folder, address)
 }
 
 /// A certificate for node 1 from the folder's authority, with these dates in seconds since 1970.
@@ -56,14 +49,15 @@ fn wrong_files(folder: &Folder) -> Vec<(String, &'static str)> {
 
 #[test]
 fn check_says_what_is_wrong_with_a_certificate() {
-    let (folder, _) = group_of_one("");
+    let group = raft(1).secured().write();
+    let folder = &group.files;
     assert!(folder.run(CHECK).done().contains("keys/node-1.pem is valid until 2"));
-    for (text, expected) in wrong_files(&folder) {
+    for (text, expected) in wrong_files(folder) {
         folder.write(FILE, &text);
         let line = folder.run(CHECK).failed(2);
         assert!(line.contains(expected) && line.contains(FILE), "{line}");
     }
-    folder.write(FILE, &certificate(&folder, [0, now() + 9_000], |_| {}));
+    folder.write(FILE, &certificate(folder, [0, now() + 9_000], |_| {}));
     assert!(folder.run(CHECK).done().contains("expires in less than 30 days"));
     for mode in [0o640, 0o660] {
         folder.set_mode(FILE, mode);
@@ -78,23 +72,24 @@ fn check_says_what_is_wrong_with_a_certificate() {
 
 #[test]
 fn a_node_keeps_a_good_certificate_and_announces_its_end() {
-    let (mut folder, address) = group_of_one("");
+    let mut group = raft(1).secured().write();
     let http = free_addresses(1)[0];
-    folder.start(&format!("serve --config node1.toml --http {http}"), "log");
+    group.start_with(1, &format!("--http {http}"));
+    group.await_line(1, " listens on ");
+    let folder = &group.files;
     // No connection makes the node look at the files.
-    for (text, expected) in &wrong_files(&folder)[..3] {
+    for (text, expected) in &wrong_files(folder)[..3] {
         folder.write(FILE, text);
-        folder.await_line("log", expected);
+        group.await_line(1, expected);
     }
-    folder
-        .run(&format!("lease list --nodes {address} --identity keys/admin.pem --timeout 40s"))
-        .done();
+    group.ask("lease list").done();
     // The node takes a file that has become valid, although nothing about the file has changed.
     let end = now() + 9_000;
-    folder.write(FILE, &certificate(&folder, [now() + 2, end], |_| {}));
-    folder.await_line(
-        "log",
-        "WARN quorate: the certificate in keys/node-1.pem expires in less than 30 days",
+    folder.write(FILE, &certificate(folder, [now() + 2, end], |_| {}));
+    let file = folder.path(FILE).display().to_string();
+    group.await_line(
+        1,
+        &format!("WARN quorate: the certificate in {file} expires in less than 30 days"),
     );
     let curl = "curl -fsS --noproxy '*' --cacert keys/authority.pem";
     let metrics = folder.shell(&format!("{curl} https://localhost:{}/metrics", http.port()));
@@ -104,7 +99,8 @@ fn a_node_keeps_a_good_certificate_and_announces_its_end() {
 
 #[test]
 fn keys_signs_with_the_users_own_authority() {
-    let (folder, _) = group_of_one("");
+    let group = raft(1).secured().write();
+    let folder = &group.files;
     let request = "openssl req -x509 -days 20 -out keys/authority.pem -key keys/authority.key";
     let ec =
         |curve| format!("openssl ecparam -name {curve} -genkey -out keys/authority.key; {request}");
@@ -151,83 +147,73 @@ fn keys_signs_with_the_users_own_authority() {
 
 #[test]
 fn a_node_without_tls_and_a_client_with_it_both_name_the_mismatch() {
-    let (mut folder, address) = group_of_one(" --no-tls");
-    folder.run("keys keys --client ann").done();
-    folder.start("serve --config node1.toml", "log");
+    let group = raft(1).start();
+    group.run("keys keys --client ann").done();
     await_some("the cause in the client's error", || {
-        let ran = folder
-            .run(&format!("lease list --nodes {address} --identity keys/ann.pem --timeout 1s"));
+        let ran = group.ask("lease list --identity keys/ann.pem --timeout 1s");
         ran.failed(3).contains("has no [tls]").then_some(())
     });
-    folder.await_line("log", "it begins with TLS, and this node has no [tls]");
+    group.await_line(1, "it begins with TLS, and this node has no [tls]");
 }
 
 #[test]
 fn a_member_of_a_council_is_checked_and_names_a_mismatch() {
-    let mut folder = Folder::new();
-    let key = |file: &str| folder.run(&format!("council key {file}")).done().trim().to_owned();
-    let addresses = free_addresses(5);
-    let mut text = format!("[node]\nslot = 0\nlisten = \"{}\"\ndata = \"0\"\n", addresses[0]);
-    for (slot, address) in addresses[..4].iter().enumerate() {
-        let key = key(&format!("{slot}/key"));
-        text += &format!("[[member]]\nslot = {slot}\naddress = \"{address}\"\nkey = \"{key}\"\n");
-    }
-    text += &format!("[[client]]\nid = 1\nkey = \"{}\"\n", key("ann.key"));
-    folder.run("keys keys --nodes 1 --client ann").done();
-    folder.run("keys other --client eve").done();
-    let check = "check --config 0.toml --identity keys/node-1.pem";
+    let mut group = launch(Kind::Council, 4).secured().write();
+    group.run("keys other --client eve").done();
+    let check = "check --config node1.toml --identity keys/node-1.pem";
+    let text = group.files.read("node1.toml");
     for (from, to, expected) in
-        [("data = \"0\"", "data = \"1\"", "has another"), ("slot = 3", "slot = 2", "one slot")]
+        [("data/1", "data/2", "has another"), ("slot = 3", "slot = 2", "one slot")]
     {
-        folder.write("0.toml", &text.replace(from, to));
-        let line = folder.run(check).failed(2);
+        group.files.write("node1.toml", &text.replace(from, to));
+        let line = group.run(check).failed(2);
         assert!(line.contains(expected), "{line}");
     }
-    folder.write("0.toml", &text);
-    assert!(folder.run(check).done().starts_with("member 0 of Byzantine group 1 "));
-    assert!(folder.run(&check.replace("node-1", "ann")).failed(2).contains("is not for a node"));
-    assert!(folder.run("serve --config 0.toml").failed(2).contains("quorate council serve"));
+    group.files.write("node1.toml", &text);
+    assert!(group.run(check).done().starts_with("member 0 of Byzantine group 1 "));
+    assert!(group.run(&check.replace("node-1", "admin")).failed(2).contains("is not for a node"));
+    assert!(group.run_on(1, "serve").failed(2).contains("quorate council serve"));
 
-    folder.set_mode("0/key", 0o660);
-    let http = addresses[4];
-    folder.start(&format!("council serve --config 0.toml --identity {FILE} --http {http}"), "log");
-    folder.await_line("log", "0/key has mode 0660");
+    group.files.set_mode("data/1/key", 0o660);
+    let http = free_addresses(1)[0];
+    group.start_with(1, &format!("--http {http}"));
+    group.await_line(1, "1/key has mode 0660");
+    let folder = &group.files;
     for (identity, expected) in
         [("", "demands TLS"), (" --identity other/eve.pem", "another authority")]
     {
         await_some(expected, || {
             let ran = folder.run(&format!(
-                "lease list --council 0.toml --key ann.key --timeout 300ms{identity}"
+                "lease list --council node1.toml --key keys/admin.key --timeout 300ms{identity}"
             ));
             ran.failed(3).contains(expected).then_some(())
         });
     }
-    folder.await_line("log", "the council's port was dropped: TLS: ");
-    folder.await_line("log", "answers HTTPS");
+    group.await_line(1, "the council's port was dropped: TLS: ");
+    group.await_line(1, "answers HTTPS");
     let curl = "curl -fsS --noproxy '*' --cacert keys/authority.pem";
     let metrics = folder.shell(&format!("{curl} https://{http}/metrics"));
     assert!(metrics.contains("\nquorate_certificate_expiry_timestamp_seconds "), "{metrics}");
 
     // A member without TLS. The first one pings it when it is asked whether it is ready.
-    let node = format!("[node]\nslot = 1\nlisten = \"{}\"\ndata = \"1\"\n", addresses[1]);
-    folder.write("1.toml", &(node + &text[text.find("[[member]]").unwrap()..]));
-    folder.start("council serve --config 1.toml", "plain");
+    let _plain = folder.start("council serve --config node2.toml", "plain");
+    folder.await_line("plain", " listens on ");
     folder.shell(&format!("{curl} https://{http}/metrics"));
     folder.await_line("plain", "it begins with TLS, and this node has no [tls]");
 }
 
 #[test]
 fn a_client_with_a_certificate_does_not_blame_its_computer_for_a_silent_node() {
-    let (folder, address) = group_of_one("");
-    let _silent = TcpListener::bind(&address).unwrap();
-    let ask = format!("lease list --nodes {address} --identity keys/admin.pem --timeout 500ms");
-    let line = folder.run(&ask).failed(3);
+    let group = raft(1).secured().write();
+    let _silent = TcpListener::bind(group.address(1)).unwrap();
+    let line = group.ask("lease list --timeout 500ms").failed(3);
     assert!(!line.contains("this computer"), "{line}");
 }
 
 #[test]
 fn keys_refuses_useless_names_and_warns_of_a_shared_key() {
-    let (folder, _) = group_of_one("");
+    let group = raft(1).secured().write();
+    let folder = &group.files;
     for host in ["example.com:8001", "https://example.com"] {
         assert!(
             folder.run(&format!("keys keys --nodes 1 --hosts {host}")).failed(2).contains(host)

@@ -1,71 +1,61 @@
 //! Nodes with many groups in real processes: TLS, HTTP and backups.
 
-use crate::copies::{begin_many, begin_many_of};
-use crate::council::http;
-use crate::group::Group;
-use crate::ports::free_addresses;
-use crate::program::{await_some, quorate};
+use crate::groups::cluster;
+use crate::http::{await_ready, get, request, with_http};
+use crate::program::quorate;
+use crate::without_quorum::anyway;
 use quorate::id::GroupId;
 use quorate::lease::{Command, Name, Response, Table};
 use quorate::time::Span;
+use quorate_kit::processes::{Group, Runtime};
+use quorate_kit::{PATIENCE, await_some};
 use quorate_std::Client;
 use std::fs;
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
-use std::time::Duration;
 
 #[test]
 fn a_role_counts_in_its_group_or_with_group_0_in_all() {
-    let mut group = Group::start(3, "tokio");
-    begin_many(&mut group);
-    let keys = group.identity("").with_file_name("").display().to_string();
+    let mut group = cluster(3, Runtime::Tokio);
     for whom in [
         "--nodes 1,2,3 --client all --role administer --group 0",
         "--client user --group 0",
         "--client seven --group 7",
     ] {
-        quorate(&format!("keys {keys} {whom}")).done();
+        group.run(&format!("keys keys {whom}")).done();
     }
     // One node after the other, while the groups go on.
     for plain in [true, false] {
         for node in 1..=3 {
-            let text = fs::read_to_string(group.config(node)).unwrap();
-            let tls =
-                format!("[tls]\nidentity = 'keys/node-{node}.group-0.pem'\nplain = {plain}\n");
-            fs::write(group.config(node), text.split("[tls]").next().unwrap().to_owned() + &tls)
-                .unwrap();
-            group.kill(node);
-            group.spawn(node);
+            group.edit(node, |file| {
+                let identity = format!("keys/node-{node}.group-0.pem");
+                file.table("tls").set("identity", identity).set("plain", plain);
+            });
+            group.restart(node);
             if plain {
                 group.ask("data add visits 1").done();
             }
         }
     }
-    let check = quorate(&format!("check --config {}", group.config(1).display())).done();
+    let check = group.run_on(1, "check").done();
     assert!(check.contains("show certificates"), "{check}");
-    let ask = |who: &str, what: &str| {
-        group.ask(&format!("{what} --identity {}", group.identity(who).display()))
-    };
+    let ask = |who: &str, what: &str| group.ask(&format!("{what} --identity keys/{who}.pem"));
     ask("all", "group create 7").done();
     assert!(ask("user", "data show visits").done().contains('3'));
     ask("seven", "lease acquire db --holder ann --for 1h --group 7").done();
     assert!(ask("user", "lease list --group 7").done().contains("ann"));
     assert!(ask("user", "group remove 7").err.contains("the role `administer` in group 0"));
     assert!(ask("seven", "backup - --group 7").err.contains("the role `administer` in group 7"));
-    let nodes = group.addresses_without(0);
-    for identity in [format!(" --identity {}", group.identity("seven").display()), String::new()] {
-        let ran = quorate(&format!("lease list --timeout 1s --nodes {nodes}{identity}"));
+    for identity in ["--identity keys/seven.pem", ""] {
+        let ran = group.ask(&format!("lease list --timeout 1s {identity}"));
         assert_ne!(ran.code, Some(0), "{ran:?}");
     }
 }
 
 #[test]
 fn clients_of_a_hundred_groups_share_one_connection_to_each_node() {
-    let mut group = Group::start(3, "std");
-    begin_many(&mut group);
+    let mut group = cluster(3, Runtime::Threads);
     group.ask("group create 1-100").done();
-    let nodes = Vec::from_iter(group.addresses_without(0).split(',').map(str::to_owned));
-    let mut first = Client::<Table>::new(&nodes, GroupId::new(1), Duration::from_secs(40)).unwrap();
+    let nodes = [1, 2, 3].map(|node| group.address(node));
+    let mut first = Client::<Table>::new(&nodes, GroupId::new(1), PATIENCE).unwrap();
     let mut clients =
         Vec::from_iter((1..=100).map(|it| first.beside::<Table>(GroupId::new(it)).unwrap()));
     let ask_all = |clients: &mut [Client<Table>], holder: &str| {
@@ -91,87 +81,68 @@ fn clients_of_a_hundred_groups_share_one_connection_to_each_node() {
     assert_eq!(ask_all(&mut clients, "bob"), 0);
 }
 
-/// Acquires a lease, and returns the whole answer.
-fn put(port: u16, path: &str, holder: &str) -> String {
-    let body = format!(r#"{{"holder": "{holder}", "duration_ms": 600000}}"#);
-    let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
-    let head = format!(
-        "PUT {path} HTTP/1.1\r\nHost: h\r\nConnection: close\r\nContent-Length: {}",
-        body.len()
-    );
-    write!(stream, "{head}\r\n\r\n{body}").unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    answer
-}
-
 #[test]
 fn each_group_has_its_path_and_the_node_its_health_and_metrics() {
-    let mut group = Group::start(3, "std");
-    begin_many(&mut group);
+    let mut group = cluster(3, Runtime::Threads);
     group.ask("group create 2-20").done();
-    let port = free_addresses(1)[0].port();
-    group.kill(1);
-    group.spawn_with(1, &format!(" --http 127.0.0.1:{port}"));
-    await_some("a ready node", || http(port, "/readyz").filter(|it| it.0 == 200));
+    let http = with_http(&mut group, 1, "");
+    await_ready(http, 200, "");
     // More groups than the gateway keeps connections for.
     for number in 1..=20 {
-        let answer =
-            put(port, &format!("/v1/groups/{number}/leases/a/b"), &format!("holder{number}"));
+        let body = format!(r#"{{"holder": "holder{number}", "duration_ms": 600000}}"#);
+        let put = format!("PUT /v1/groups/{number}/leases/a/b");
+        let answer = request(http, &put, &body).unwrap().text;
         assert!(answer.contains("\"token\""), "{answer}");
     }
-    let get = |path| http(port, path).unwrap();
-    assert!(get("/v1/groups/2/leases?prefix=a").1.contains("\"holder2\""));
-    assert!(get("/v1/leases/a/b").1.contains("\"holder1\""));
+    let get = |path| get(http, path).unwrap();
+    assert!(get("/v1/groups/2/leases?prefix=a").text.contains("\"holder2\""));
+    assert!(get("/v1/leases/a/b").text.contains("\"holder1\""));
     assert!(group.ask("lease get a/b --group 19").done().contains("holder19"));
-    assert!(get("/v1/groups").1.ends_with(r#"[{"first":1,"last":20}]"#));
-    assert!(get("/v1/groups/21/leases").1.contains("quorate group create 21"));
-    assert_eq!([get("/v1/groups/2/other").0, get("/other").0, get("/").0], [404, 404, 200]);
-    let metrics = get("/metrics").1;
+    assert!(get("/v1/groups").text.ends_with(r#"[{"first":1,"last":20}]"#));
+    assert!(get("/v1/groups/21/leases").text.contains("quorate group create 21"));
+    assert_eq!(
+        [get("/v1/groups/2/other").code, get("/other").code, get("/").code],
+        [404, 404, 200]
+    );
+    let metrics = get("/metrics").text;
     assert!(
         metrics.contains("quorate_groups 20\n") && !metrics.contains("later version"),
         "{metrics}"
     );
 
     // No file can be written under the name of a folder.
-    let probe = group.data(1).join("probe");
+    let probe = group.folder(1).join("probe");
     await_some("a free name", || fs::create_dir(&probe).ok());
-    await_some("the disk", || http(port, "/readyz").filter(|it| it.1.contains("takes no write")));
+    await_ready(http, 503, "takes no write");
     fs::remove_dir(probe).unwrap();
     [2, 3].into_iter().for_each(|node| group.kill(node));
-    await_some("no quorum", || http(port, "/readyz").filter(|it| it.1.contains("no quorum")));
-    assert_eq!(get("/livez").0, 200);
+    await_ready(http, 503, "no quorum");
+    assert_eq!(get("/livez").code, 200);
 }
 
 #[test]
 fn the_backup_of_one_group_is_restored_as_a_single_group() {
-    let mut group = Group::start(1, "std");
-    begin_many_of(&mut group, 1);
+    let mut group = cluster(1, Runtime::Threads);
     group.ask("group create 2").done();
     group.ask("lease acquire other --holder bob --for 1h").done();
     group.ask("lease acquire db --holder ann --for 1h --group 2").done();
     let file = group.config(1).with_extension("backup").display().to_string();
     group.ask(&format!("backup {file} --group 2")).done();
     assert!(group.ask(&format!("backup {file} --group 0")).err.contains("each group"));
-    group.kill(1);
-    fs::remove_dir_all(group.data(1)).unwrap();
-    let restore = format!("restore {file} --config {}", group.config(1).display());
-    fs::write(group.config(1), group.configuration(1)).unwrap();
-    quorate(&restore).done();
-    group.spawn(1);
+    group.lose_disk(1);
+    group.edit(1, |file| file.remove("groups"));
+    group.run_on(1, &format!("restore {file}")).done();
+    group.start(1);
     let leases = group.ask("lease list").done();
     assert!(leases.contains("ann") && !leases.contains("bob"), "{leases}");
 }
 
 #[test]
 fn a_hundred_handles_share_their_connections_and_outlast_a_node() {
-    let mut group = Group::start(3, "tokio");
-    begin_many(&mut group);
+    let mut group = cluster(3, Runtime::Tokio);
     group.ask("group create 1-100").done();
     let nodes = Vec::from_iter((1..=3).map(|it| group.address(it)));
-    let first =
-        quorate_tokio::Handle::<Table>::new(&nodes, GroupId::new(1), Duration::from_secs(30))
-            .unwrap();
+    let first = quorate_tokio::Handle::<Table>::new(&nodes, GroupId::new(1), PATIENCE).unwrap();
     let handles =
         Vec::from_iter((1..=100).map(|it| first.beside::<Table>(GroupId::new(it)).unwrap()));
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
@@ -196,17 +167,12 @@ fn a_hundred_handles_share_their_connections_and_outlast_a_node() {
 
 #[test]
 fn a_node_that_has_left_its_cluster_hands_in_its_changes() {
-    let mut group = Group::start(3, "std");
-    begin_many(&mut group);
+    let mut group = cluster(3, Runtime::Threads);
     group.ask("group create 2").done();
     for number in [1, 2] {
         group.ask(&format!("data add visits 1 --group {number}")).done();
         await_some("the entry on node 1", || {
-            let ran =
-                quorate(&format!("status --json --group {number} --nodes {}", group.address(1)));
-            let rows = Vec::from_iter(
-                ran.out.lines().filter_map(|it| serde_json::from_str::<serde_json::Value>(it).ok()),
-            );
+            let rows = group.ask_at(&[1], &format!("status --json --group {number}")).rows();
             (rows.len() == 3 && rows.iter().all(|it| it["applied"] == rows[0]["last"]))
                 .then_some(())
         });
@@ -217,20 +183,20 @@ fn a_node_that_has_left_its_cluster_hands_in_its_changes() {
             let ran = group.ask(&format!("data show visits --group {number} --without-quorum"));
             ran.err.contains("has no quorum").then_some(())
         });
-        crate::without_quorum::anyway(&group, &format!("data add visits 7 --group {number}"));
+        anyway(&group, &format!("data add visits 7 --group {number}"));
     }
-    assert_eq!(group.terminate(1), Some(0));
+    assert_eq!(group.stop(1), Some(0));
     assert!(
         group.log(1).contains("may lack (groups: 2, the first is group 1)"),
         "{}",
         group.log(1)
     );
-    [2, 3].into_iter().for_each(|node| group.spawn(node));
+    [2, 3].into_iter().for_each(|node| group.start(node));
     for step in ["group replicas 2", "leave 1 --group 0"] {
         group.ask_without(1, step).done();
     }
-    group.spawn(1);
-    assert!(await_some("the end of the node", || group.has_ended(1)));
+    group.start(1);
+    assert_eq!(group.await_end(1), Some(0));
     for number in [1, 2] {
         let count = group.ask_without(1, &format!("data show visits --group {number}")).done();
         assert_eq!(count, "count: 8\n", "{}", group.log(1));
@@ -243,8 +209,8 @@ fn a_node_that_has_left_its_cluster_hands_in_its_changes() {
 /// Lets the nodes 2 and 3 join node 1 with empty folders, and waits until they vote in these groups.
 fn grow_again(group: &mut Group, numbers: &[u64]) {
     for node in [2, 3] {
-        let _ = fs::remove_dir_all(group.data(node));
-        group.spawn_joining(node, &group.address(1));
+        let _ = fs::remove_dir_all(group.folder(node));
+        group.start_joining(node, &[1]);
     }
     for number in numbers {
         await_some("three voters", || {
@@ -265,13 +231,9 @@ fn token(group: &Group, name: &str, number: u64) -> u64 {
 
 #[test]
 fn a_cluster_is_recovered_from_one_node_and_restored_from_backups() {
-    let mut group = Group::start(3, "std");
-    begin_many(&mut group);
+    let mut group = cluster(3, Runtime::Threads);
     group.ask("group create 2-3").done();
     group.ask("group remove 3").done();
-    let on = |group: &Group, node, command: &str| {
-        quorate(&format!("{command} --config {}", group.config(node).display()))
-    };
     group.kill(3);
     let first = token(&group, "db", 2);
     group.ask("data add visits 1").done();
@@ -279,18 +241,18 @@ fn a_cluster_is_recovered_from_one_node_and_restored_from_backups() {
     await_some("no quorum", || {
         group.ask("data show visits --without-quorum").err.contains("has no quorum").then_some(())
     });
-    crate::without_quorum::anyway(&group, "data add visits 7");
-    assert!(on(&group, 2, "recover").err.contains("still runs"));
+    anyway(&group, "data add visits 7");
+    assert!(group.run_on(2, "recover").err.contains("still runs"));
     group.kill(1);
 
     // Node 3 lacks the lease, and must not replace the later state.
-    let saved = group.data(1).with_file_name("saved");
+    let saved = group.folder(1).with_file_name("saved");
     let into = format!("recover --into {}", saved.display());
     for node in [3, 1, 3] {
-        on(&group, node, &into).done();
+        group.run_on(node, &into).done();
     }
-    on(&group, 1, "recover").done();
-    group.spawn(1);
+    group.run_on(1, "recover").done();
+    group.start(1);
     grow_again(&mut group, &[0, 1, 2]);
     group.kill(1);
     await_some("the merged change", || {
@@ -302,21 +264,16 @@ fn a_cluster_is_recovered_from_one_node_and_restored_from_backups() {
     [2, 3].into_iter().for_each(|node| group.kill(node));
 
     for node in [1, 2] {
-        fs::remove_dir_all(group.data(node)).unwrap();
-        on(&group, node, &format!("restore {}", saved.display())).done();
+        fs::remove_dir_all(group.folder(node)).unwrap();
+        group.run_on(node, &format!("restore {}", saved.display())).done();
     }
-    group.spawn(1);
+    group.start(1);
     let third = token(&group, "door", 2);
     assert!(first < second && second < third, "{first} {second} {third}");
-    group.spawn(2);
-    await_some("a node that waits", || {
-        group.log(2).contains("runs in another cluster").then_some(())
-    });
-    let rival = format!(
-        "lease acquire door --holder bob --for 1h --group 2 --timeout 1s --nodes {}",
-        group.address(2)
-    );
-    assert_ne!(quorate(&rival).code, Some(0));
+    group.start(2);
+    group.await_line(2, "runs in another cluster");
+    let rival = "lease acquire door --holder bob --for 1h --group 2 --timeout 1s";
+    assert_ne!(group.ask_at(&[2], rival).code, Some(0));
     group.kill(2);
     grow_again(&mut group, &[2]);
     assert_eq!(group.ask("lease list --group 2").done().matches("ann").count(), 2);
@@ -324,13 +281,12 @@ fn a_cluster_is_recovered_from_one_node_and_restored_from_backups() {
 
 #[test]
 fn all_groups_of_a_cluster_are_saved_in_one_folder() {
-    let mut group = Group::start(3, "std");
-    begin_many(&mut group);
+    let mut group = cluster(3, Runtime::Threads);
     group.ask("group create 2-5").done();
     group.ask("group create 9").done();
     group.ask("group remove 9").done();
     group.ask("lease acquire db --holder ann --for 1h --group 4").done();
-    let saved = group.data(1).with_file_name("saved");
+    let saved = group.folder(1).with_file_name("saved");
     let save = format!("backup {}/ --group 0", saved.display());
     group.ask(&save).done();
     group.ask("group remove 3").done();
@@ -342,7 +298,7 @@ fn all_groups_of_a_cluster_are_saved_in_one_folder() {
     let lost = [5, 6].map(|it| token(&group, "db", it));
     [2, 3].into_iter().for_each(|node| group.kill(node));
 
-    fs::remove_dir_all(group.data(1)).unwrap();
+    fs::remove_dir_all(group.folder(1)).unwrap();
     let restore = format!("restore {} --config {}", saved.display(), group.config(1).display());
     fs::copy(saved.join("group-4.backup"), saved.join("old.backup")).unwrap();
     assert!(quorate(&restore).err.contains("are both of group 4"));
@@ -352,7 +308,7 @@ fn all_groups_of_a_cluster_are_saved_in_one_folder() {
     assert!(quorate(&restore).err.contains("has no backup of group 5"));
     let said = quorate(&format!("{restore} --accept-missing")).done();
     assert!(said.contains("group 3 was removed"), "{said}");
-    group.spawn(1);
+    group.start(1);
     assert_eq!(group.ask("group list").done(), "1-2\n4-5\n");
     assert!(group.ask("lease list --group 4").done().contains("ann"));
     assert!(group.ask("group create 3").err.contains("was removed"));
@@ -363,9 +319,9 @@ fn all_groups_of_a_cluster_are_saved_in_one_folder() {
     grow_again(&mut group, &[0, 5]);
     group.ask("group create 6-7").done();
     assert!([5, 6].map(|it| token(&group, "db", it)).iter().zip(lost).all(|it| *it.0 > it.1));
-    (1..=3).for_each(|node| group.kill(node));
-    group.spawn(1);
-    [2, 3].into_iter().for_each(|node| group.spawn_joining(node, &group.address(1)));
+    group.kill_all();
+    group.start(1);
+    [2, 3].into_iter().for_each(|node| group.start_joining(node, &[1]));
     assert!(group.ask("lease list --group 6").done().contains("ann"));
     assert!(token(&group, "db", 7) > lost[1]);
 }

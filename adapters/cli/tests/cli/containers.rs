@@ -1,137 +1,121 @@
 //! What a container does to a node: volumes, a limit on threads, and being process 1. Only root can set most of that up.
 
-use crate::council::http;
-use crate::folder::Folder;
-use crate::health::Process;
-use crate::ports::free_addresses;
-use crate::program::{Ran, await_some, end_of};
+use crate::groups::raft;
+use crate::http::await_ready;
+use crate::program::PROGRAM;
+use quorate_kit::processes::{Group, Process, Ran, Runtime, patiently};
+use quorate_kit::{await_some, free_addresses};
 use std::fs;
-use std::process::Command;
 
 /// An ordinary user in the group of the volume.
 const USER: &str = "setpriv --reuid 61234 --regid 61234 --groups 62000";
 const FIRST: &str = "unshare -rpf --kill-child";
 const VOLUME: &str = "rm -rf data; install -d -o 0 -g 62000 -m 2775 data";
 
-/// The file of a single node, and the program where every user can run it.
-struct Site {
-    folder: Folder,
-    nodes: String,
-    http: u16,
+/// The files of a single node with this data folder, and the program where every user can run it. `None` if this system does not
+/// allow the `wrapper`.
+fn install(wrapper: &str, data: &str) -> Option<Group> {
+    let group = raft(1).write();
+    if Ran::of(&mut group.files.script(&format!("{wrapper} true"))).code != Some(0) {
+        eprintln!("skipped: `{wrapper}` does not work here");
+        return None;
+    }
+    group.set(1, "node", "data", data);
+    let program = PROGRAM.path;
+    group.files.shell(&format!("chmod a+rX . node1.toml; ln '{program}' . || cp '{program}' ."));
+    Some(group)
 }
 
-impl Site {
-    /// None if this system does not allow the `wrapper`.
-    fn new(wrapper: &str, data: &str) -> Option<Self> {
-        let (folder, free) = (Folder::new(), free_addresses(2));
-        let at = free[0];
-        let it =
-            Self { folder, nodes: format!("--nodes {at} --timeout 50s"), http: free[1].port() };
-        if Ran::of(&mut it.command(&format!("{wrapper} true"))).code != Some(0) {
-            eprintln!("skipped: `{wrapper}` does not work here");
-            return None;
-        }
-        it.folder.write("1.toml", &format!("[node]\nid = 1\nlisten = '{at}'\ndata = '{data}'\n[[member]]\nid = 1\naddress = '{at}'"));
-        let program = env!("CARGO_BIN_EXE_quorate");
-        it.folder.shell(&format!("chmod a+rX . 1.toml; ln '{program}' . || cp '{program}' ."));
-        Some(it)
-    }
+fn start(group: &Group, line: &str) -> Process {
+    Process::start(&mut group.files.script(&format!("exec {line}")))
+}
 
-    fn command(&self, line: &str) -> Command {
-        let mut command = Command::new("sh");
-        command.args(["-c", &format!("exec {line}")]).current_dir(self.folder.path(""));
-        command
-    }
+fn serve(group: &Group, wrapper: &str) -> Process {
+    serve_with(group, wrapper, &format!("--http {}", free_addresses(1)[0]))
+}
 
-    fn serve(&self, wrapper: &str, runtime: &str) -> Process {
-        let line = format!(
-            "{wrapper} ./quorate serve --config 1.toml --runtime {runtime} --http 127.0.0.1:{} 2>log",
-            self.http
-        );
-        let node = Process(self.command(&line).spawn().unwrap());
-        self.ask("lease list");
-        node
-    }
-
-    fn ask(&self, arguments: &str) {
-        self.folder.run(&format!("{arguments} {}", self.nodes)).done();
-    }
+/// Starts the node behind a wrapper, and waits until it answers.
+fn serve_with(group: &Group, wrapper: &str, options: &str) -> Process {
+    let node =
+        start(group, &format!("{wrapper} ./quorate serve --config node1.toml {options} 2>log"));
+    group.ask("lease list").done();
+    node
 }
 
 /// Like squashfs, `/proc` cannot be synced.
 #[test]
 fn a_node_runs_below_a_read_only_image_and_its_backup_keeps_its_mode() {
-    let site = Site::new("", "/proc/self/fd/9").unwrap();
-    site.folder.shell("mkdir volume");
-    let _node = site.serve("9<volume", "std");
-    site.folder.write("saved", "");
+    let group = install("", "/proc/self/fd/9").unwrap();
+    group.files.shell("mkdir volume");
+    let _node = serve(&group, "9<volume");
+    group.files.write("saved", "");
     for mode in [0o600, 0o660] {
-        site.folder.set_mode("saved", mode);
-        site.ask("backup saved");
-        assert_eq!(site.folder.mode("saved"), mode);
+        group.files.set_mode("saved", mode);
+        group.ask("backup saved").done();
+        assert_eq!(group.files.mode("saved"), mode);
     }
 }
 
 #[test]
 fn a_user_and_root_restore_and_recover_on_the_volume_of_a_group() {
-    let Some(site) = Site::new(USER, "data") else { return };
-    site.folder.shell(&format!("{VOLUME}; install -o 61234 -m 600 /dev/null saved"));
-    let node = site.serve(USER, "std");
-    site.ask("lease acquire db --holder ann --for 1h");
-    site.ask("backup saved");
+    let Some(group) = install(USER, "data") else { return };
+    group.files.shell(&format!("{VOLUME}; install -o 61234 -m 600 /dev/null saved"));
+    let node = serve(&group, USER);
+    group.ask("lease acquire db --holder ann --for 1h").done();
+    group.ask("backup saved").done();
     drop(node);
     for operator in [USER, ""] {
-        site.folder.shell(VOLUME);
+        group.files.shell(VOLUME);
         for command in ["restore saved", "recover"] {
-            site.folder.shell(&format!("{operator} ./quorate {command} --config 1.toml"));
-            let _node = site.serve(USER, "std");
-            site.ask("lease get db");
+            group.files.shell(&format!("{operator} ./quorate {command} --config node1.toml"));
+            let _node = serve(&group, USER);
+            group.ask("lease get db").done();
         }
     }
 }
 
 #[test]
 fn a_node_goes_on_at_its_limit_of_threads() {
-    let Some(site) = Site::new(USER, "data") else { return };
-    site.folder.shell(VOLUME);
-    for runtime in ["std", "tokio"] {
-        let node = site.serve(USER, runtime);
-        site.folder.shell(&format!("{USER} prlimit --pid {} --nproc=1", node.0.id()));
-        site.ask(&format!("lease acquire {runtime} --holder ann --for 1h"));
-        site.ask("backup saved");
-        await_some("a ready node", || http(site.http, "/readyz").filter(|it| it.0 == 200));
-        site.folder.shell(&format!("{USER} prlimit --nproc=1 ./quorate status {}", site.nodes));
+    let Some(group) = install(USER, "data") else { return };
+    group.files.shell(VOLUME);
+    let http = free_addresses(1)[0];
+    let nodes = patiently(&format!("--nodes {}", group.address(1)));
+    for runtime in [Runtime::Threads, Runtime::Tokio] {
+        let node = serve_with(&group, USER, &format!("--runtime {runtime} --http {http}"));
+        group.files.shell(&format!("{USER} prlimit --pid {} --nproc=1", node.id()));
+        group.ask(&format!("lease acquire {runtime} --holder ann --for 1h")).done();
+        group.ask("backup saved").done();
+        await_ready(http, 200, "");
+        group.files.shell(&format!("{USER} prlimit --nproc=1 ./quorate status {nodes}"));
     }
-    let line = format!(
-        "{USER} prlimit --nproc=1 ./quorate serve --config 1.toml --http 127.0.0.1:{}",
-        site.http
-    );
-    assert!(Ran::of(&mut site.command(&line)).failed(1).contains("raise the limit"));
+    let line =
+        format!("{USER} prlimit --nproc=1 ./quorate serve --config node1.toml --http {http}");
+    assert!(Ran::of(&mut group.files.script(&line)).failed(1).contains("raise the limit"));
 }
 
 #[test]
 fn the_first_process_reaps_orphans_and_ends_at_a_signal() {
-    let Some(site) = Site::new(FIRST, "data") else { return };
-    let node = site.serve(FIRST, "std");
-    let start = |arguments: String| {
-        site.folder.write("began", "");
-        let line = format!("{FIRST} ./quorate lease {arguments} >began");
-        let process = Process(site.command(&line).spawn().unwrap());
-        site.folder.await_line("began", "db");
+    let Some(group) = install(FIRST, "data") else { return };
+    let node = serve(&group, FIRST);
+    let nodes = patiently(&format!("--nodes {}", group.address(1)));
+    let lease = |arguments: String| {
+        group.files.write("began", "");
+        let process = start(&group, &format!("{FIRST} ./quorate lease {arguments} >began"));
+        group.files.await_line("began", "db");
         process
     };
-    let job = start(format!("run db --for 1h {} -- sh -c 'echo db; exec sleep 200'", site.nodes));
-    let watch = start(format!("watch {}", site.nodes));
+    let job = lease(format!("run db --for 1h {nodes} -- sh -c 'echo db; exec sleep 200'"));
+    let watch = lease(format!("watch {nodes}"));
     for (mut process, code) in [(watch, 143), (job, 143), (node, 0)] {
-        let first = site.folder.shell(&format!("pgrep -P {}", process.0.id()));
+        let first = group.files.shell(&format!("pgrep -P {}", process.id()));
         let first = first.trim();
         let orphan = "(read id rest </proc/self/stat; echo $id; sleep 0.1) &";
-        let orphan = site
-            .folder
+        let orphan = group
+            .files
             .shell(&format!("nsenter -t {first} -U -p --preserve-credentials sh -c '{orphan}'"));
         await_some("no zombie", || fs::metadata(format!("/proc/{}", orphan.trim())).err());
-        site.folder.shell(&format!("kill {first}"));
-        assert_eq!(end_of(&mut process.0).unwrap().code(), Some(code));
+        group.files.shell(&format!("kill {first}"));
+        assert_eq!(process.await_end(), Some(code));
     }
 }
 
@@ -142,9 +126,9 @@ fn the_work_of_a_snapshot_needs_no_thread() {
     if std::env::var_os("AT_THE_LIMIT").is_some() {
         return assert_eq!(Os.in_background(|| 7), 7);
     }
-    let Some(site) = Site::new(USER, "data") else { return };
+    let Some(group) = install(USER, "data") else { return };
     let tests = std::env::current_exe().unwrap();
-    site.folder.shell(&format!("ln {tests:?} tests || cp {tests:?} tests"));
+    group.files.shell(&format!("ln {tests:?} tests || cp {tests:?} tests"));
     let line = format!("AT_THE_LIMIT=1 {USER} prlimit --nproc=1 ./tests the_work_of_a_snapshot");
-    assert!(site.folder.shell(&line).contains("1 passed"));
+    assert!(group.files.shell(&line).contains("1 passed"));
 }

@@ -1,7 +1,8 @@
 //! `council`: keys, leases of a Byzantine group, and errors in its configuration, in one line each.
 
-use crate::ports::free_addresses;
-use crate::program::{Ran, await_some, command, quorate};
+use crate::groups::launch;
+use crate::http::{await_ready, get};
+use crate::program::quorate;
 use quorate::id::ClientId;
 use quorate::lease::{self, Name, Table};
 use quorate::time::Span;
@@ -9,14 +10,13 @@ use quorate_host::config::council::Config;
 use quorate_host::group::council::Asked;
 use quorate_host::signing::Keys;
 use quorate_host::tls::Identity;
+use quorate_kit::processes::Ran;
+use quorate_kit::{Kind, await_some, free_addresses};
 use quorate_std::council::client::{Client, Failure};
 use serde_json::Value;
 use std::fmt::Write as _;
 use std::fs;
-use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use tempfile::TempDir;
 
@@ -58,144 +58,88 @@ fn a_key_is_created_once_and_printed_again() {
     assert!(line.failed(1).contains("32 bytes"));
 }
 
-/// The processes of four members, killed when the value is dropped.
-struct Members(Vec<Child>);
-
-impl Members {
-    /// Starts four members whose files are `member0.toml` to `member3.toml`. The client 7 has the key in the file `client`.
-    /// `options` are those of `council serve` for each member.
-    fn start(folder: &Path, options: [&str; 4]) -> Self {
-        let client = key(folder, "client");
-        let ports: Vec<_> = free_addresses(4).iter().map(SocketAddr::port).collect();
-        let mut text = format!("{}[[client]]\nid = 7\nkey = \"{client}\"\n", good(folder, 4));
-        for (slot, port) in (0_u16..).zip(&ports) {
-            text = text.replace(&format!(":{}", 7_001 + slot), &format!(":{port}"));
-        }
-        let serve = |slot: usize| {
-            let text = text.replacen("slot = 0", &format!("slot = {slot}"), 1);
-            let text = text.replacen("127.0.0.1:0", &format!("127.0.0.1:{}", ports[slot]), 1);
-            let text = text.replacen("data0", &format!("data{slot}"), 1);
-            let file = folder.join(format!("member{slot}.toml"));
-            fs::write(&file, text).unwrap();
-            let line = format!("council serve --config {} {}", file.display(), options[slot]);
-            let mut serve = command(line.trim_end());
-            serve.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap()
-        };
-        Self((0..4).map(serve).collect())
-    }
-
-    fn kill(&mut self, slot: usize) {
-        let _ = self.0[slot].kill().and_then(|()| self.0[slot].wait());
-    }
-}
-
-impl Drop for Members {
-    fn drop(&mut self) {
-        (0..4).for_each(|slot| self.kill(slot));
-    }
-}
-
-/// Runs `lease` with a group of [`Members`], as the client with the key in the file `key`.
-fn lease(folder: &Path, what: &str, key: &str) -> Ran {
-    let (file, key) = (folder.join("member1.toml"), folder.join(key));
-    let (file, key) = (file.display(), key.display());
-    quorate(&format!("lease {what} --council {file} --key {key} --timeout 20s"))
-}
-
 #[test]
 fn a_byzantine_group_keeps_leases_and_refuses_unknown_clients() {
-    let folder = TempDir::new().unwrap();
-    let folder = folder.path();
-    let _members = Members::start(folder, [""; 4]);
-    let ask = |what: &str, key: &str| lease(folder, what, key);
-    let taken = await_some("a lease", || {
-        let ran = ask("acquire db --holder ann --for 10m", "client");
-        (ran.code == Some(0)).then(|| ran.done())
-    });
+    let group = launch(Kind::Council, 4).start();
+    let ask = |what: &str| group.ask(&format!("lease {what}"));
+    let taken = ask("acquire db --holder ann --for 10m").done();
     // The raise of the rules number takes a position too, before or after this request.
     let is_token =
         |token: &u8| taken.starts_with(&format!("db is held by ann with token {token} for "));
     let token = [1, 2].into_iter().find(is_token).unwrap_or_else(|| panic!("{taken}"));
-    assert!(ask("list", "client").done().ends_with("1 lease\n"));
-    assert!(ask("acquire db --holder bob --for 10m", "client").failed(1).contains("held by ann"));
-    assert_eq!(ask(&format!("release db --token {token}"), "client").done(), "db is released\n");
-    key(folder, "unlisted");
-    assert!(ask("list", "unlisted").failed(1).contains("no client has the public key"));
-    assert!(ask("list", "missing").failed(1).contains("there is no such file"));
+    assert!(ask("list").done().ends_with("1 lease\n"));
+    assert!(ask("acquire db --holder bob --for 10m").failed(1).contains("held by ann"));
+    assert_eq!(ask(&format!("release db --token {token}")).done(), "db is released\n");
+    group.run("council key unlisted").done();
+    assert!(ask("list --key unlisted").failed(1).contains("no client has the public key"));
+    assert!(ask("list --key missing").failed(1).contains("there is no such file"));
 }
 
 #[test]
 fn a_byzantine_group_with_certificates_serves_those_whose_certificate_allows_it() {
-    let folder = TempDir::new().unwrap();
-    let folder = folder.path();
-    let keys = folder.join("keys").display().to_string();
-    quorate(&format!("keys {keys} --nodes 1,2,3,4 --client ann")).done();
-    let mut options = [1, 2, 3, 4].map(|node| format!("--identity {keys}/node-{node}.pem"));
-    let port = free_addresses(1)[0].port();
-    options[0] += &format!(" --http 127.0.0.1:{port}");
-    let _members = Members::start(folder, options.each_ref().map(String::as_str));
-    await_some("a lease", || {
-        let what = format!("acquire db --holder ann --for 10m --identity {keys}/ann.pem");
-        (lease(folder, &what, "client").code == Some(0)).then_some(())
-    });
+    let mut group = launch(Kind::Council, 4).secured().write();
+    let http = free_addresses(1)[0];
+    group.start_with(1, &format!("--http {http}"));
+    (2..=4).for_each(|node| group.start(node));
+    group.run("keys keys --client ann").done();
+    group.ask("lease acquire db --holder ann --for 10m --identity keys/ann.pem").done();
     // The role `read` lets a listed key read, and nothing more.
-    quorate(&format!("keys {keys} --client sue --role read")).done();
-    let sue = folder.join("keys/sue.pem");
-    let config = Config::load(&folder.join("member1.toml")).unwrap();
-    let (identity, key) =
-        (Identity::load(&sue, None).unwrap(), Keys::load_or_create(&folder.join("client")));
-    let (id, within) = (ClientId::new(7), Duration::from_secs(2));
+    group.run("keys keys --client sue --role read").done();
+    let config = Config::load(&group.config(2)).unwrap();
+    let sue = Identity::load(&group.files.path("keys/sue.pem"), None).unwrap();
+    let key = Keys::load(&group.files.path("keys/admin.key")).unwrap();
+    let within = Duration::from_secs(2);
     let mut client =
-        Client::secured(&config, Some(&identity), key.unwrap(), id, 1, within).unwrap();
+        Client::secured(&config, Some(&sue), key, ClientId::new(1), 1, within).unwrap();
     let (scope, holder) = (Name::new("safe").unwrap(), Name::new("sue").unwrap());
     let acquire = lease::Command::Acquire { scope, holder, duration: Span::secs(600) };
     assert_eq!(client.ask::<Table>(&Asked::Command(acquire)).err(), Some(Failure::Unknown));
-    let as_sue = |what: &str| lease(folder, &format!("{what} --identity {keys}/sue.pem"), "client");
+    let as_sue = |what: &str| group.ask(&format!("lease {what} --identity keys/sue.pem"));
     assert!(as_sue("list").done().ends_with("1 lease\n"));
     assert!(as_sue("acquire safe --holder sue --for 10m").failed(1).contains("role `lease`"));
 
-    let identified = format!("--json --identity {keys}/ann.pem");
-    let answers =
-        |options: &str| status(folder, options).1.iter().filter(|row| row["view"].is_u64()).count();
-    assert!(answers(&identified) >= 3);
-    assert_eq!(answers("--json"), 0);
+    let answers = |ran: Ran| ran.rows().iter().filter(|row| row["view"].is_u64()).count();
+    assert!(answers(group.ask("status --json --identity keys/ann.pem")) >= 3);
+    let plain = "council status --json --config node2.toml --key keys/admin.key --timeout 2s";
+    assert_eq!(answers(group.run(plain)), 0);
     // Its health and metrics need TLS, and no certificate of the client.
-    assert_eq!(http(port, "/livez"), None);
-    let mut curl = Command::new("curl");
-    curl.args(["-sS", "--cacert", &format!("{keys}/authority.pem")]);
-    let answer = curl.arg(format!("https://localhost:{port}/livez")).output().expect("curl runs");
-    assert_eq!(String::from_utf8_lossy(&answer.stdout), "ok\n", "{answer:?}");
+    group.await_line(1, "answers HTTPS");
+    assert_eq!(get(http, "/livez"), None);
+    let curl = "curl -sS --noproxy '*' --cacert keys/authority.pem";
+    let answer = group.files.shell(&format!("{curl} https://localhost:{}/livez", http.port()));
+    assert_eq!(answer, "ok\n");
 }
 
 #[test]
 fn a_lie_leaves_evidence_that_convinces_whoever_has_the_public_keys() {
-    let folder = TempDir::new().unwrap();
-    let folder = folder.path();
-    let _members = Members::start(folder, ["--lie-after 2", "", "", ""]);
+    let mut group = launch(Kind::Council, 4).write();
+    group.start_with(1, "--lie-after 2");
+    (2..=4).for_each(|node| group.start(node));
     let files = || {
         let folders =
-            (0..4).filter_map(|n| fs::read_dir(folder.join(format!("data{n}/evidence"))).ok());
+            (1..=4).filter_map(|node| fs::read_dir(group.folder(node).join("evidence")).ok());
         let files = folders.flatten().map(|it| it.unwrap().path());
         files.filter(|it| it.extension().is_some_and(|it| it == "json")).collect::<Vec<_>>()
     };
     let mut count = 0;
     let proof = await_some("the evidence", || {
         count += 1;
-        lease(folder, &format!("acquire db{count} --holder ann --for 10m"), "client");
+        group.ask(&format!("lease acquire db{count} --holder ann --for 10m"));
         files().pop()
     });
     // The part of the configuration that all members have in common.
-    let text = fs::read_to_string(folder.join("member1.toml")).unwrap();
-    let members = folder.join("members.toml");
-    fs::write(&members, &text[text.find("[[member]]").unwrap()..]).unwrap();
+    let mut members = group.file(2);
+    members.remove("node");
+    group.files.write("members.toml", &members.to_string());
     let check = |file: &Path| {
-        quorate(&format!("evidence check {} --council {}", file.display(), members.display()))
+        group.run(&format!("evidence check {} --council members.toml", file.display()))
     };
     let out = check(&proof).done();
     assert!(out.starts_with("member 0 of group 1 voted for two values at position "), "{out}");
     assert!(out.ends_with("\nevidence: proved\n"), "{out}");
 
-    let (text, changed) = (fs::read_to_string(&proof).unwrap(), folder.join("changed.json"));
+    let text = fs::read_to_string(&proof).unwrap();
+    let changed = group.files.path("changed.json");
     for (text, why) in [
         (text[..200].to_owned(), "it is cut off"),
         (text.replace("\"member\": 0", "\"member\": 1"), "its fields differ from the signed bytes"),
@@ -207,42 +151,22 @@ fn a_lie_leaves_evidence_that_convinces_whoever_has_the_public_keys() {
             "{line}"
         );
     }
-    assert!(check(&folder.join("missing")).failed(2).contains("name an evidence file"));
-    let status = status(folder, "--json");
+    assert!(check(&group.files.path("missing")).failed(2).contains("name an evidence file"));
+    let rows = group.status();
     let accuses = |row: &Value| row["accuses"] == Value::from(vec![0]);
-    assert!(status.1.iter().any(accuses), "{status:?}");
-}
-
-/// The exit code and the rows of `council status`.
-fn status(folder: &Path, options: &str) -> (Option<i32>, Vec<Value>) {
-    let (file, key) = (folder.join("member1.toml"), folder.join("client"));
-    let line = format!("council status --config {} --key {}", file.display(), key.display());
-    let ran = quorate(&format!("{line} --timeout 10s {options}"));
-    (ran.code, ran.out.lines().map(|line| serde_json::from_str(line).unwrap()).collect())
-}
-
-/// What a member answers to a request by HTTP: the status code, and everything after it.
-pub(crate) fn http(port: u16, path: &str) -> Option<(u16, String)> {
-    let mut stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
-    write!(stream, "GET {path} HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n").ok()?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).ok()?;
-    let (code, rest) = answer.strip_prefix("HTTP/1.1 ")?.split_at(3);
-    Some((code.parse().ok()?, rest.to_owned()))
+    assert!(rows.iter().any(accuses), "{rows:?}");
 }
 
 #[test]
 fn members_show_their_status_and_metrics() {
-    let folder = TempDir::new().unwrap();
-    let folder = folder.path();
-    let port = free_addresses(1)[0].port();
-    let with_http = format!("--http 127.0.0.1:{port}");
-    let mut members = Members::start(folder, ["", &with_http, "", ""]);
-    await_some("a lease", || {
-        (lease(folder, "acquire db --holder ann --for 10m", "client").code == Some(0)).then_some(())
-    });
+    let mut group = launch(Kind::Council, 4).write();
+    let http = free_addresses(1)[0];
+    group.start_with(2, &format!("--http {http}"));
+    group.others(2).into_iter().for_each(|node| group.start(node));
+    group.ask("lease acquire db --holder ann --for 10m").done();
     let rows = await_some("all members to have the lease", || {
-        let (code, rows) = status(folder, "--json");
+        let ran = group.ask("status --json");
+        let rows = ran.rows();
         let is_here = |row: &Value| {
             let (figures, has_primary) =
                 (&row["figures"], row["view"].is_u64() && row["primary"].is_u64());
@@ -251,11 +175,11 @@ fn members_show_their_status_and_metrics() {
                 && row["lag"] == 0
                 && figures["sync_us_count"].as_u64() > Some(0)
         };
-        (code == Some(0) && rows.iter().all(is_here)).then_some(rows)
+        (ran.code == Some(0) && rows.iter().all(is_here)).then_some(rows)
     });
     assert_eq!(rows.len(), 4);
 
-    await_some("a ready member", || (http(port, "/readyz").unwrap().0 == 200).then_some(()));
+    await_ready(http, 200, "");
     let lines = [
         "quorate_up 1\n",
         "quorate_has_primary 1\n",
@@ -267,24 +191,22 @@ fn members_show_their_status_and_metrics() {
     ];
     // On a slow machine the view changes now and then.
     let metrics = await_some(&format!("the metrics {lines:?}"), || {
-        Some(http(port, "/metrics").unwrap().1)
+        Some(get(http, "/metrics").unwrap().text)
             .filter(|all| lines.iter().all(|it| all.contains(it)))
     });
     assert!(!metrics.contains("A figure of a later version"), "{metrics}");
-    let said = http(port, "/status").unwrap().1;
+    let said = get(http, "/status").unwrap().text;
     assert!(said.contains("\"accuses\":[]") && said.contains("\"leases\":1"), "{said}");
 
     // Two of four members decide nothing.
-    members.kill(2);
-    members.kill(3);
-    let (code, rows) = await_some("an answer", || {
-        Some(status(folder, "--json")).filter(|it| it.1[1]["error"].is_null())
-    });
-    assert_eq!(code, Some(4));
+    group.kill(3);
+    group.kill(4);
+    let ran = group.ask("status --json");
+    assert_eq!(ran.code, Some(4));
+    let rows = ran.rows();
     assert!(rows[2]["error"].is_string() && rows[1]["error"].is_null(), "{rows:?}");
-    members.kill(0);
-    members.kill(1);
-    assert_eq!(status(folder, "--json").0, Some(3));
+    group.kill_all();
+    assert_eq!(group.ask("status --json").code, Some(3));
 }
 
 #[test]

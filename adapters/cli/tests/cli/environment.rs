@@ -1,17 +1,20 @@
 //! What scripts rely on in every command: environment variables, errors in JSON, and help.
 
-use crate::group::Group;
-use crate::program::{Ran, command, quorate};
+use crate::groups::raft;
+use crate::program::{command, quorate};
+use quorate_kit::processes::{Ran, patiently};
 use serde_json::Value;
 
 #[test]
 fn the_environment_names_the_nodes_unless_the_command_line_does() {
-    let group = Group::start_with(1, "", "std", false);
+    let group = raft(1).start();
     let member: Value = serde_json::from_str(&group.ask("members --json").done()).unwrap();
     let address = member["address"].as_str().unwrap();
     let with = |nodes: &str, line: &str| Ran::of(command(line).env("QUORATE_NODES", nodes));
-    with(&format!(" {address}, "), "lease acquire db --holder ann --for 1h --timeout 40s").done();
-    assert!(with("wrong", &format!("lease list --nodes {address}")).done().contains("ann"));
+    with(&format!(" {address}, "), &patiently("lease acquire db --holder ann --for 1h")).done();
+    assert!(
+        with("wrong", &patiently(&format!("lease list --nodes {address}"))).done().contains("ann")
+    );
     let line = with("wrong", "lease list").failed(2);
     assert!(line.contains("QUORATE_NODES") && line.contains("write HOST:PORT"), "{line}");
     assert!(with("wrong", "group list").failed(2).contains("with QUORATE_NODES"));
@@ -32,7 +35,7 @@ fn the_environment_names_the_identity_for_commands_that_take_one() {
 
 #[test]
 fn with_json_an_error_is_an_object() {
-    let group = Group::start_with(1, "", "std", false);
+    let group = raft(1).start();
     for (ran, code, kind) in [
         (quorate("lease list --json --timeout \"soon"), 2, "usage"),
         (group.ask("lease renew db --token 7 --json"), 1, "refused"),

@@ -1,10 +1,10 @@
 //! Nodes that may open few files: crowds of clients, and times without a free file.
 
-use crate::group::{Group, on_each_runtime};
-use crate::program::{PATIENCE, await_some, quorate};
-use quorate::id::GroupId;
+use crate::groups::{GROUP, hello, on_each_runtime, raft};
 use quorate_host::wire::frame::{self, Kind};
-use quorate_host::wire::protocol::{Hello, Welcome};
+use quorate_host::wire::protocol::Welcome;
+use quorate_kit::processes::{Group, Runtime};
+use quorate_kit::{PATIENCE, await_some};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::fs;
 use std::io::Write as _;
@@ -13,13 +13,11 @@ use std::path::PathBuf;
 
 on_each_runtime!(a_crowd_of_clients_keeps_no_node_from_its_work);
 
-const GROUP: GroupId = GroupId::new(1);
-
 /// Connects to a node as a client. None if the node says that it is full.
 fn connect(address: &str) -> Option<TcpStream> {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
-    stream.write_all(&frame::encode(Kind::Hello, GROUP, &Hello::Client).unwrap()).unwrap();
+    stream.write_all(&hello(GROUP)).unwrap();
     match frame::read(&mut stream, &mut Vec::new(), Kind::Hello, GROUP).unwrap() {
         Welcome::Here { .. } => Some(stream),
         Welcome::Full => None,
@@ -34,18 +32,18 @@ pub(crate) fn open_many_files() {
 }
 
 /// The file that a node prepares for its log. It looks every second whether the file is there.
-fn spare(group: &Group, node: usize) -> PathBuf {
-    group.data(node).join("log/spare")
+fn spare(group: &Group, node: u8) -> PathBuf {
+    group.folder(node).join("log/spare")
 }
 
-fn await_spare(group: &Group, node: usize) {
+fn await_spare(group: &Group, node: u8) {
     await_some("the next file of the log", || spare(group, node).exists().then_some(()));
 }
 
-fn a_crowd_of_clients_keeps_no_node_from_its_work(runtime: &'static str) {
+fn a_crowd_of_clients_keeps_no_node_from_its_work(runtime: Runtime) {
     open_many_files();
     let limits = [256, 1_024, 4_096];
-    let mut group = Group::start_with_files(&limits, runtime);
+    let mut group = raft(3).on(runtime).with_files(&limits).start();
     let mut crowds = Vec::new();
     for (node, files) in (1..).zip(limits) {
         let address = group.address(node);
@@ -58,14 +56,13 @@ fn a_crowd_of_clients_keeps_no_node_from_its_work(runtime: &'static str) {
         crowds.push((crowd, silent));
     }
     for node in 1..=3 {
-        let address = group.address(node);
-        let ran = quorate(&format!("status --timeout 2s --nodes {address}"));
+        let ran = group.ask_at(&[node], "status");
         assert!(ran.out.contains("has no room for a connection"), "{ran:?}");
     }
-    let nodes = group.addresses_without(0);
-    let acquire = format!("lease acquire db --holder ann --for 1h --timeout 2s --nodes {nodes}");
-    let line = quorate(&acquire).failed(3);
-    assert!(line.contains("has no room for a connection"), "{line}");
+    await_some("the reason why no node answers", || {
+        let line = group.ask("lease acquire db --holder ann --for 1h --timeout 1s").failed(3);
+        line.contains("has no room for a connection").then_some(())
+    });
 
     for node in 1..=3 {
         await_spare(&group, node);
@@ -76,10 +73,10 @@ fn a_crowd_of_clients_keeps_no_node_from_its_work(runtime: &'static str) {
     // Some clients leave, and others take their places.
     let leave = |(crowd, _): &mut (Vec<TcpStream>, _)| crowd.truncate(crowd.len() - 8);
     crowds.iter_mut().for_each(leave);
-    let leader = group.await_leader();
+    let leader = group.leader();
     group.kill(leader);
     assert!(group.ask("lease acquire db --holder ann --for 1h").done().contains("is held by ann"));
-    group.spawn(leader);
+    group.start(leader);
     await_some("the node that was killed to follow another", || {
         let rows = group.status();
         let leaders: Vec<_> = rows.iter().map(|row| row["leader"].as_u64()).collect();
@@ -99,14 +96,14 @@ mod without_a_free_file {
     on_each_runtime!(a_node_waits_for_one, a_node_stops);
 
     /// Changes how many files a node may open.
-    fn limit_files(group: &Group, node: usize, files: u64) {
-        let process = Pid::from_raw(i32::try_from(group.process(node)).unwrap());
+    fn limit_files(group: &Group, node: u8, files: u64) {
+        let process = Some(Pid::from_child(&group.process(node).child));
         let limit = Rlimit { current: Some(files), ..getrlimit(Resource::Nofile) };
         prlimit(process, Resource::Nofile, limit).unwrap();
     }
 
-    fn a_node_waits_for_one(runtime: &'static str) {
-        let group = Group::start(1, runtime);
+    fn a_node_waits_for_one(runtime: Runtime) {
+        let group = raft(1).on(runtime).start();
         await_spare(&group, 1);
         limit_files(&group, 1, 3);
         fs::remove_file(spare(&group, 1)).unwrap();
@@ -116,11 +113,11 @@ mod without_a_free_file {
         await_spare(&group, 1);
     }
 
-    fn a_node_stops(runtime: &'static str) {
-        let mut group = Group::start(1, runtime);
+    fn a_node_stops(runtime: Runtime) {
+        let mut group = raft(1).on(runtime).start();
         limit_files(&group, 1, 3);
-        assert_eq!(group.terminate(1), Some(0));
-        group.spawn(1);
-        group.await_leader();
+        assert_eq!(group.stop(1), Some(0));
+        group.start(1);
+        group.leader();
     }
 }

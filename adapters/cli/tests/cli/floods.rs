@@ -1,28 +1,16 @@
 //! Peers that send nonsense, too much, or nothing: each is counted under its reason, and the node goes on.
 
 use crate::files::open_many_files;
-use crate::group::Group;
-use crate::program::await_some;
+use crate::groups::{GROUP, hello, raft};
+use crate::refusals::send;
 use quorate::id::GroupId;
 use quorate_host::service::lease::Query;
 use quorate_host::wire::frame::{self, Kind};
-use quorate_host::wire::protocol::{Ask, Hello, Request};
+use quorate_host::wire::protocol::{Ask, Request};
+use quorate_kit::{PATIENCE, await_some};
 use std::fs;
-use std::io::{Read as _, Write as _};
+use std::io::Write as _;
 use std::net::TcpStream;
-use std::time::Duration;
-
-const GROUP: GroupId = GroupId::new(1);
-const PATIENCE: Duration = Duration::from_secs(20);
-
-/// A connection whose first bytes are these. Returns once the node has closed it.
-fn send_until_closed(address: &str, bytes: &[u8]) {
-    let mut stream = TcpStream::connect(address).expect("the node accepts");
-    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
-    // The node may close the connection before it has read everything.
-    let _ = stream.write_all(bytes);
-    let _ = stream.read_to_end(&mut Vec::new());
-}
 
 /// The memory of a process, in MB.
 fn memory(process: u32) -> u64 {
@@ -35,19 +23,18 @@ fn memory(process: u32) -> u64 {
 #[cfg(target_os = "linux")]
 fn floods_are_counted_and_do_not_keep_clients_out() {
     open_many_files();
-    let group = Group::start_with_files(&[4_096], "std");
+    let group = raft(1).with_files(&[4_096]).start();
     let address = group.address(1);
-    let hello = |group| frame::encode(Kind::Hello, group, &Hello::Client).expect("a frame");
 
     let mut damaged = hello(GROUP);
     *damaged.last_mut().expect("a checksum") ^= 1;
     let mut newer = hello(GROUP);
     newer[4] += 1;
     for _ in 0..50 {
-        send_until_closed(&address, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
-        send_until_closed(&address, &damaged);
-        send_until_closed(&address, &newer);
-        send_until_closed(&address, &hello(GroupId::new(7)));
+        send(&group, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
+        send(&group, &damaged);
+        send(&group, &newer);
+        send(&group, &hello(GroupId::new(7)));
     }
 
     // A client that asks a lot and never reads. Its answers fill the buffers of both sides first.
@@ -76,6 +63,6 @@ fn floods_are_counted_and_do_not_keep_clients_out() {
         assert_eq!(count(reason), Some(50), "{reason}: {figures}");
     }
     assert!(count("slow") > Some(0), "{figures}");
-    let memory = memory(group.process(1));
+    let memory = memory(group.process(1).id());
     assert!(memory < 200, "{memory} MB");
 }

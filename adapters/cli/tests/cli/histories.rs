@@ -1,17 +1,13 @@
 //! `sim check-history`: the last line, and the exit codes.
 
-use crate::program::{Ran, command, quorate};
-use std::fs::{self, File};
-use tempfile::TempDir;
+use crate::program::{PROGRAM, quorate, with_input};
+use quorate_kit::processes::{Folder, Ran};
 
 /// Runs the check on a file with these lines.
 fn check(lines: &[&str], options: &str) -> Ran {
-    let folder = TempDir::new().unwrap();
-    let file = folder.path().join("history.jsonl");
-    fs::write(&file, lines.join("\n")).unwrap();
-    let ran = quorate(&format!("sim check-history {}{options}", file.display()));
-    let name = format!("{}:", file.display());
-    Ran { err: ran.err.replace(&name, "FILE:"), ..ran }
+    let folder = Folder::new(PROGRAM);
+    folder.write("FILE", &lines.join("\n"));
+    folder.run(&format!("sim check-history FILE{options}"))
 }
 
 const WRITE: [&str; 2] = [
@@ -108,13 +104,7 @@ fn a_history_is_undecided_after_the_budget_unless_another_key_fails() {
 
 #[test]
 fn a_dash_reads_standard_input() {
-    let folder = TempDir::new().unwrap();
-    let file = folder.path().join("history.jsonl");
-    let from = |text: &str| {
-        fs::write(&file, text).unwrap();
-        let mut check = command("sim check-history -");
-        Ran::of(check.stdin(File::open(&file).unwrap()))
-    };
+    let from = |text: &str| with_input("sim check-history -", text);
     assert!(from(&WRITE.join("\n")).done().ends_with("history: linearizable\n"));
     assert!(from("{").failed(2).starts_with("standard input:1: this is not a JSON object"));
 }

@@ -1,19 +1,19 @@
 //! A node that gets SIGTERM answers the HTTP requests that it has.
 
-use crate::group::{Group, on_each_runtime};
-use crate::ports::free_addresses;
-use crate::program::{PATIENCE, await_some};
+use crate::groups::{on_each_runtime, raft};
+use crate::http::with_http;
+use quorate_kit::processes::Runtime;
+use quorate_kit::{PATIENCE, await_some};
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::thread;
 
 on_each_runtime!(the_only_node_answers_before_it_ends);
 
-fn the_only_node_answers_before_it_ends(runtime: &'static str) {
-    let (mut group, http) = (Group::start(1, runtime), free_addresses(1)[0]);
-    group.kill(1);
-    group.spawn_with(1, &format!(" --http {http}"));
-    group.await_leader();
+fn the_only_node_answers_before_it_ends(runtime: Runtime) {
+    let mut group = raft(1).on(runtime).write();
+    let http = with_http(&mut group, 1, "");
+    group.leader();
     group.ask("lease acquire taken --holder bob --for 10m").done();
     let body = r#"{"holder": "ann", "duration_ms": 60000}"#;
     // Returns when the server has begun to answer, or asks for the body.
@@ -35,7 +35,7 @@ fn the_only_node_answers_before_it_ends(runtime: &'static str) {
     waiting.write_all(body.as_bytes()).unwrap();
     let mut slow = begin("PUT /v1/leases/db", body.len());
     thread::scope(|scope| {
-        let ended = scope.spawn(|| group.terminate(1));
+        let ended = scope.spawn(|| group.stop(1));
         await_some("the port to close", || TcpStream::connect(http).err());
         slow.write_all(body.as_bytes()).unwrap();
         let (grant, refusal, events) = (rest(slow), rest(waiting), rest(events));

@@ -1,12 +1,19 @@
 //! `quorate init`: its files pass `check`, and the commands that it prints work.
 
-use crate::folder::Folder;
-use crate::ports::free_addresses;
-use crate::program::await_some;
+use crate::groups::slow_down_council;
+use crate::program::PROGRAM;
+use quorate_kit::processes::{Folder, NodeFile, Process, patiently};
+use quorate_kit::{await_some, free_addresses};
 
-/// Runs `init` for so many nodes, and then every command that it has printed. Each node has an address on loopback that no other
-/// test uses, so the ports above its own are free too.
-pub(crate) fn follow(folder: &mut Folder, count: usize, options: &str) -> Vec<String> {
+/// What the commands that `init` prints have started, and what they have said.
+struct Followed {
+    nodes: Vec<Process>,
+    said: Vec<String>,
+}
+
+/// Runs `init` for so many nodes, checks their files, and returns what it has printed. Each node has an address on loopback that no
+/// other test uses, so the ports above its own are free too.
+fn init(folder: &Folder, count: usize, options: &str) -> String {
     let ports = (1..).zip(free_addresses(count));
     let addresses: Vec<_> = ports
         .map(|(n, it)| format!("127.{}.{}.{n}:{}", it.port() >> 8, it.port() & 255, it.port()))
@@ -16,12 +23,37 @@ pub(crate) fn follow(folder: &mut Folder, count: usize, options: &str) -> Vec<St
         let said = folder.run(&format!("check --config node{node}.toml")).done();
         assert!(!said.contains("no effect") && !said.contains("not checked"), "{said}");
     }
+    out
+}
+
+/// Runs `init`, and starts its group. Hybrid nodes get a longer request timeout first.
+pub(crate) fn start(folder: &Folder, count: usize, options: &str) -> Vec<Process> {
+    let out = init(folder, count, options);
+    if options.contains("byzantine") {
+        for name in (1..=count).map(|node| format!("node{node}.toml")) {
+            let mut file = NodeFile::parse(&folder.read(&name));
+            slow_down_council(&mut file);
+            folder.write(&name, &file.to_string());
+        }
+    }
+    follow(folder, &out).nodes
+}
+
+/// Runs every command that `init` has printed.
+fn follow(folder: &Folder, out: &str) -> Followed {
+    let mut nodes = Vec::new();
     let mut said = Vec::new();
     for line in out.lines().filter_map(|line| line.strip_prefix("  quorate ")) {
         match line.split_once(" 2>>") {
-            Some((serve, log)) => folder.start(serve, log.trim_end_matches(" &")),
+            Some((serve, log)) => {
+                let log = log.trim_end_matches(" &");
+                nodes.push(folder.start(serve, log));
+                folder.await_line(log, " listens on ");
+            }
             // An election may be under way.
-            None if line.starts_with("status") => assert_ne!(folder.run(line).code, Some(3)),
+            None if line.starts_with("status") => {
+                assert_ne!(folder.run(&patiently(line)).code, Some(3))
+            }
             None if line.starts_with("group") => assert_eq!(folder.run(line).code, Some(0)),
             None => said.push(folder.run(line).done()),
         }
@@ -30,13 +62,13 @@ pub(crate) fn follow(folder: &mut Folder, count: usize, options: &str) -> Vec<St
         folder.shell(line);
     }
     said.extend(out.split([' ', '\n']).filter(|it| it.starts_with("http")).map(str::to_owned));
-    said
+    Followed { nodes, said }
 }
 
 #[test]
 fn a_new_group_shows_its_leases_to_the_certificate_of_a_browser() {
-    let mut folder = Folder::new();
-    let said = follow(&mut folder, 3, "");
+    let folder = Folder::new(PROGRAM);
+    let Followed { nodes: _nodes, said } = follow(&folder, &init(&folder, 3, ""));
     assert!(said[0].starts_with("db is held by admin"), "{said:?}");
     for secret in ["authority.key", "node-1.pem", "admin.pem"] {
         assert_eq!(folder.mode(&format!("keys/{secret}")), 0o600, "{secret}");
@@ -48,8 +80,9 @@ fn a_new_group_shows_its_leases_to_the_certificate_of_a_browser() {
 
 #[test]
 fn a_new_group_that_tolerates_liars_migrates_a_lease() {
-    let mut folder = Folder::new();
-    let said = follow(&mut folder, 4, " --tolerates byzantine");
+    let folder = Folder::new(PROGRAM);
+    let Followed { nodes: _nodes, said } =
+        follow(&folder, &init(&folder, 4, " --tolerates byzantine"));
     assert!(said[1].contains("bob"), "{said:?}");
     let list = "lease list --council node1.toml --key keys/admin.key --timeout 1s";
     await_some("the cause", || folder.run(list).failed(3).contains("demands TLS").then_some(()));
@@ -58,7 +91,7 @@ fn a_new_group_that_tolerates_liars_migrates_a_lease() {
 
 #[test]
 fn the_defaults_are_three_nodes_on_this_machine() {
-    let folder = Folder::new();
+    let folder = Folder::new(PROGRAM);
     folder.run("init").done();
     assert_eq!(folder.shell("echo *"), "keys node1.toml node2.toml node3.toml\n");
     let said = folder.run("check --config node3.toml").done();
@@ -74,7 +107,7 @@ fn the_defaults_are_three_nodes_on_this_machine() {
 
 #[test]
 fn a_refusal_leaves_the_folder_as_it_was() {
-    let folder = Folder::new();
+    let folder = Folder::new(PROGRAM);
     for (options, expected) in [
         ("--nodes 0", "give 1 to 32"),
         ("--nodes 3 --tolerates byzantine", "give 4 to 32"),

@@ -1,19 +1,21 @@
 //! `lease run`: the command runs only while the lease is held. `tests/workers.sh` has many workers, and a terminal.
 
-use crate::group::Group;
-use crate::program::{Ran, await_some, command, end_of, quorate};
-use rustix::process::{Pid, Signal, kill_process};
+use crate::groups::raft;
+use crate::program::{command, quorate};
+use quorate_kit::await_some;
+use quorate_kit::processes::{Group, Process, Ran, Signal, patiently, signal};
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::{ChildStdout, Command, Stdio};
 
 /// A script that prints the ids of its guardian and of a child. The child has a session of its own, and ignores SIGTERM.
 const STUBBORN: &str = "trap 'echo terminated; exit' TERM
     setsid sh -c 'trap \"\" TERM; echo $0 $$; exec sleep 200' $PPID & wait";
 
 fn run(group: &Group, options: &str, script: &str) -> Command {
+    let options = patiently(options);
     let mut run = command(&format!("lease run {options} --nodes {} -- sh -c", group.address(1)));
     run.arg(script);
     run
@@ -21,15 +23,16 @@ fn run(group: &Group, options: &str, script: &str) -> Command {
 
 /// A `lease run` whose command has printed its first line.
 struct Running {
-    runner: Child,
+    runner: Process,
     out: BufReader<ChildStdout>,
     first: String,
 }
 
 impl Running {
     fn start(run: &mut Command) -> Self {
-        let mut runner = run.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        let (mut out, mut first) = (BufReader::new(runner.stdout.take().unwrap()), String::new());
+        let mut runner = Process::start(run.stdout(Stdio::piped()).stderr(Stdio::piped()));
+        let mut out = BufReader::new(runner.child.stdout.take().unwrap());
+        let mut first = String::new();
         out.read_line(&mut first).unwrap();
         Self { runner, out, first }
     }
@@ -40,16 +43,12 @@ impl Running {
 
     /// Waits for the runner, and for every process that has its standard output.
     fn end(mut self) -> Ran {
-        let code = end_of(&mut self.runner).unwrap().code();
+        let code = self.runner.await_end();
         let (mut out, mut err) = (String::new(), String::new());
         self.out.read_to_string(&mut out).unwrap();
-        self.runner.stderr.take().unwrap().read_to_string(&mut err).unwrap();
+        self.runner.child.stderr.take().unwrap().read_to_string(&mut err).unwrap();
         Ran { code, out, err }
     }
-}
-
-fn signal(process: u32, signal: Signal) {
-    kill_process(Pid::from_raw(process.try_into().unwrap()).unwrap(), signal).unwrap();
 }
 
 fn runs(process: u32) -> bool {
@@ -62,7 +61,7 @@ fn is_paused(process: u32) -> bool {
 
 #[test]
 fn a_command_gets_its_lease_and_its_input_and_gives_its_exit_code() {
-    let group = Group::start(1, "std");
+    let group = raft(1).start();
     let script = "echo $QUORATE_TOKEN $QUORATE_LEASE $QUORATE_HOLDER; read code; exit $code";
     let mut job = Running::start(run(&group, "db", script).stdin(Stdio::piped()));
     let [token, "db", holder] = job.first.split_whitespace().collect::<Vec<_>>()[..] else {
@@ -79,14 +78,15 @@ fn a_command_gets_its_lease_and_its_input_and_gives_its_exit_code() {
     );
     assert!(Ran::of(&mut run(&group, "db --wait 0s", "echo ran")).failed(2).contains("--no-wait"));
     assert!(group.ask("lease watch --for-events 2").done().contains("renewed"));
-    job.runner.stdin.take().unwrap().write_all(b"7\n").unwrap();
+    job.runner.child.stdin.take().unwrap().write_all(b"7\n").unwrap();
     let ran = job.end();
     assert_eq!((ran.code, ran.err.as_str()), (Some(7), ""));
     assert_eq!(group.ask("lease list").done(), "0 leases\n");
 
     assert_eq!(Ran::of(&mut run(&group, "db --no-wait", "kill -9 $$")).code, Some(137));
     for (program, code) in [("no-such-program", 127), ("/dev/null", 126)] {
-        let ran = quorate(&format!("lease run db --nodes {} -- {program}", group.address(1)));
+        let nodes = patiently(&format!("--nodes {}", group.address(1)));
+        let ran = quorate(&format!("lease run db {nodes} -- {program}"));
         assert!(ran.failed(code).starts_with(&format!("cannot run {program}: ")));
     }
     assert!(Ran::of(&mut run(&group, "db --grace 5s", "true")).failed(2).contains("--grace"));
@@ -96,23 +96,23 @@ fn a_command_gets_its_lease_and_its_input_and_gives_its_exit_code() {
 
 #[test]
 fn signals_are_forwarded_and_the_lease_is_released_after_the_last_process() {
-    let group = Group::start(1, "std");
+    let group = raft(1).start();
     let job = Running::start(&mut run(&group, "db --for 1h --grace 1s", STUBBORN));
     let next = format!("test ! -e /proc/{}", job.number(1));
-    let mut next = run(&group, "db --wait 50s", &next).spawn().unwrap();
-    signal(job.runner.id(), Signal::TERM);
-    assert_eq!(end_of(&mut next).unwrap().code(), Some(0));
+    let mut next = Process::start(&mut run(&group, "db --wait 2m", &next));
+    job.runner.signal(Signal::TERM);
+    assert_eq!(next.await_end(), Some(0));
     assert_eq!(job.end().out, "terminated\n");
 
     let script = "trap 'exit 9' USR1; echo; sleep 200 & wait";
     let job = Running::start(&mut run(&group, "db", script));
-    signal(job.runner.id(), Signal::USR1);
+    job.runner.signal(Signal::USR1);
     assert_eq!(job.end().code, Some(9));
 }
 
 #[test]
 fn a_worker_behind_a_shell_may_shut_down_while_the_lease_is_safe() {
-    let group = Group::start(1, "std");
+    let group = raft(1).start();
     let start = |options, seconds: u32| {
         let worker = format!(
             "finish() {{ trap \"\" TERM; sleep {seconds}; echo finished; exit; }}
@@ -120,7 +120,7 @@ fn a_worker_behind_a_shell_may_shut_down_while_the_lease_is_safe() {
         );
         let job =
             Running::start(&mut run(&group, options, &format!("sh -c '{worker}' 2>&-; echo late")));
-        signal(job.runner.id(), Signal::TERM);
+        job.runner.signal(Signal::TERM);
         await_some("the shell's end", || (!runs(job.number(1))).then_some(()));
         job
     };
@@ -134,16 +134,16 @@ fn a_worker_behind_a_shell_may_shut_down_while_the_lease_is_safe() {
 
 #[test]
 fn leftover_processes_are_not_ended_in_silence() {
-    let group = Group::start(1, "std");
+    let group = raft(1).start();
     let line = Ran::of(&mut run(&group, "db --grace 50ms", "sleep 200 &")).failed(0);
     assert!(line.contains("left processes behind"), "{line}");
 }
 
 #[test]
 fn a_command_ends_if_the_runner_or_the_guardian_is_killed() {
-    let group = Group::start(1, "std");
+    let group = raft(1).start();
     let job = Running::start(&mut run(&group, "one --for 1h --grace 1s", STUBBORN));
-    signal(job.runner.id(), Signal::KILL);
+    job.runner.signal(Signal::KILL);
     await_some("the child's end", || (!runs(job.number(1))).then_some(()));
     assert_eq!(job.end().out, "terminated\n");
 
@@ -154,21 +154,21 @@ fn a_command_ends_if_the_runner_or_the_guardian_is_killed() {
     assert!(job.end().failed(75).ends_with("the guardian process was killed"));
 
     let job = Running::start(&mut run(&group, "both --for 1h", "echo $PPID $$; exec sleep 200"));
-    signal(job.runner.id(), Signal::STOP);
+    job.runner.signal(Signal::STOP);
     signal(job.number(0), Signal::KILL);
-    signal(job.runner.id(), Signal::KILL);
+    job.runner.signal(Signal::KILL);
     await_some("the command's end", || (!runs(job.number(1))).then_some(()));
     job.end();
 }
 
 #[test]
 fn a_command_ends_before_the_next_holder_begins_if_the_runner_is_paused() {
-    let group = Group::start(1, "std");
+    let group = raft(1).start();
     let job = Running::start(&mut run(&group, "db --for 4s", STUBBORN));
-    signal(job.runner.id(), Signal::STOP);
-    let acquired = group.ask("lease acquire db --holder bob --for 1h --wait 50s");
+    job.runner.signal(Signal::STOP);
+    let acquired = group.ask("lease acquire db --holder bob --for 1h --wait 2m");
     let overlaps = runs(job.number(1));
-    signal(job.runner.id(), Signal::CONT);
+    job.runner.signal(Signal::CONT);
     assert!(acquired.done().starts_with("db is held by bob") && !overlaps);
     let ran = job.end();
     assert_eq!((ran.code, ran.out.as_str()), (Some(75), "terminated\n"), "{ran:?}");
@@ -177,18 +177,18 @@ fn a_command_ends_before_the_next_holder_begins_if_the_runner_is_paused() {
 
 #[test]
 fn a_request_that_hangs_does_not_delay_the_end_of_the_command() {
-    let group = Group::start(1, "std");
+    let mut group = raft(1).start();
     let job = Running::start(&mut run(&group, "db --for 4s --timeout 1h", STUBBORN));
-    signal(group.process(1), Signal::STOP);
+    group.pause(1);
     await_some("the child's end", || (!runs(job.number(1))).then_some(()));
-    signal(group.process(1), Signal::CONT);
+    group.resume(1);
     let ran = job.end();
     assert_eq!((ran.code, ran.out.as_str()), (Some(75), "terminated\n"), "{ran:?}");
 }
 
 #[test]
 fn a_command_ends_when_its_lease_is_taken_away() {
-    let group = Group::start(1, "std");
+    let group = raft(1).start();
     let job = Running::start(&mut run(&group, "db", "echo $QUORATE_TOKEN; exec sleep 200"));
     group.ask(&format!("lease release db --token {}", job.number(0))).done();
     assert!(job.end().failed(75).contains("there is no lease of db"));
@@ -196,14 +196,14 @@ fn a_command_ends_when_its_lease_is_taken_away() {
 
 #[test]
 fn a_command_ends_before_the_next_holder_begins_if_the_guardian_is_paused_too() {
-    let group = Group::start(1, "std");
+    let group = raft(1).start();
     let job = Running::start(&mut run(&group, "db --for 4s", STUBBORN));
-    signal(job.runner.id(), Signal::STOP);
+    job.runner.signal(Signal::STOP);
     await_some("the pause", || is_paused(job.runner.id()).then_some(()));
     signal(job.number(0), Signal::STOP);
-    let acquired = group.ask("lease acquire db --holder bob --for 1h --wait 50s");
+    let acquired = group.ask("lease acquire db --holder bob --for 1h --wait 2m");
     let overlaps = runs(job.number(1));
-    signal(job.runner.id(), Signal::CONT);
+    job.runner.signal(Signal::CONT);
     assert!(acquired.done().starts_with("db is held by bob") && !overlaps);
     let ran = job.end();
     assert_eq!((ran.code, ran.out.as_str()), (Some(75), "terminated\n"), "{ran:?}");
@@ -211,10 +211,10 @@ fn a_command_ends_before_the_next_holder_begins_if_the_guardian_is_paused_too() 
 
 #[test]
 fn a_signal_reaches_a_command_that_is_paused() {
-    let group = Group::start(1, "std");
+    let group = raft(1).start();
     let job = Running::start(&mut run(&group, "db", "trap 'exit 9' TERM; echo $$; kill -STOP $$"));
     await_some("the pause", || is_paused(job.number(0)).then_some(()));
-    signal(job.runner.id(), Signal::TERM);
+    job.runner.signal(Signal::TERM);
     assert_eq!(job.end().code, Some(9));
 }
 
@@ -229,22 +229,22 @@ fn full_output() -> (OwnedFd, UnixStream) {
 
 #[test]
 fn a_full_standard_error_keeps_neither_the_lease_nor_the_runner() {
-    let group = Group::start(1, "std");
+    let group = raft(1).start();
     let (full, _reader) = full_output();
     let mut run = run(&group, "db --for 1h", "kill -KILL $PPID; exec sleep 200");
-    let mut runner = run.stderr(full).spawn().unwrap();
+    let mut runner = Process::start(run.stderr(full));
     assert!(group.ask("lease watch --for-events 2").done().contains("released"));
     await_some("the runner's end", || {
-        signal(runner.id(), Signal::TERM);
-        runner.try_wait().unwrap()
+        runner.signal(Signal::TERM);
+        runner.ending()
     });
 }
 
 #[test]
 fn an_acquisition_that_cannot_be_reported_in_time_fails_and_keeps_no_lease() {
-    let group = Group::start(1, "std");
+    let group = raft(1).start();
     let acquire = |time: &str| {
-        let group = format!("--timeout 40s --nodes {}", group.address(1));
+        let group = patiently(&format!("--nodes {}", group.address(1)));
         command(&format!("lease acquire db --holder ann --wait --for {time} {group}"))
     };
     let full = fs::File::create("/dev/full").unwrap();
@@ -252,7 +252,7 @@ fn an_acquisition_that_cannot_be_reported_in_time_fails_and_keeps_no_lease() {
     group.ask("lease get db").failed(1);
 
     let (full, mut reader) = full_output();
-    let mut late = acquire("2s").stdout(full).stderr(Stdio::null()).spawn().unwrap();
+    let mut late = Process::start(acquire("2s").stdout(full).stderr(Stdio::null()));
     // Granted and released; then granted, and perhaps renewed because the answer was late.
     let mut events = 4..;
     await_some("the lease's end", || {
@@ -260,5 +260,5 @@ fn an_acquisition_that_cannot_be_reported_in_time_fails_and_keeps_no_lease() {
         group.ask(&watch).done().contains("expired").then_some(())
     });
     reader.read_to_end(&mut Vec::new()).unwrap();
-    assert_eq!(end_of(&mut late).unwrap().code(), Some(1));
+    assert_eq!(late.await_end(), Some(1));
 }

@@ -1,13 +1,16 @@
 //! `lease`: leases survive the end of the leader, late answers, long names, and a watch through a pipe.
 
-use crate::group::{Group, on_each_runtime};
-use crate::program::{PATIENCE, Ran, await_some, command, end_of, quorate};
+use crate::groups::{await_applied, on_each_runtime, raft};
+use crate::program::{await_success, command, quorate};
+use crate::relay::{Way, relay};
+use quorate_kit::processes::{Process, Ran, Runtime, patiently};
+use quorate_kit::{PATIENCE, await_some};
 use serde_json::{Value, json};
-use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
-use std::net::{Shutdown, TcpListener, TcpStream};
+use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::Stdio;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::mpsc::channel;
-use std::sync::{Arc, Once, OnceLock};
+use std::sync::{Arc, Once};
 use std::thread;
 use std::time::Duration;
 
@@ -26,8 +29,8 @@ on_each_runtime!(
     a_watch_ends_without_an_error_when_its_reader_closes_the_pipe,
 );
 
-fn a_lease_survives_the_kill_of_the_leader_that_granted_it(runtime: &'static str) {
-    let mut group = Group::start(3, runtime);
+fn a_lease_survives_the_kill_of_the_leader_that_granted_it(runtime: Runtime) {
+    let mut group = raft(3).on(runtime).start();
     let lease = object(group.ask("lease acquire db --holder ann --for 10m --json"));
     let token = lease["token"].as_u64().expect("a token");
     assert_eq!((&lease["scope"], &lease["holder"]), (&json!("db"), &json!("ann")));
@@ -41,7 +44,7 @@ fn a_lease_survives_the_kill_of_the_leader_that_granted_it(runtime: &'static str
     let renew = format!("lease renew db --token {token} --json");
     assert_eq!(object(group.ask(&renew))["holder"], "ann");
 
-    let killed = group.await_leader();
+    let killed = group.leader();
     group.kill(killed);
     let renewed = object(group.ask_without(killed, &renew));
     assert_eq!((&renewed["token"], &renewed["holder"]), (&json!(token), &json!("ann")));
@@ -63,35 +66,32 @@ fn a_lease_survives_the_kill_of_the_leader_that_granted_it(runtime: &'static str
     let next = object(group.ask("lease acquire db --holder bob --for 10m --json"));
     assert!(next["token"].as_u64() > Some(token), "tokens rise");
 
-    let rows = group.status();
+    // On a busy machine an election may be under way at any time.
+    let knows_leader = |rows: &Vec<Value>| !rows[usize::from(killed % 3)]["leader"].is_null();
+    let rows = await_some("a known leader", || Some(group.status()).filter(knows_leader));
     assert_eq!(rows.len(), 3);
-    assert_eq!(rows[killed - 1]["node"], group.address(killed).as_str());
-    assert!(rows[killed - 1]["error"].is_string());
+    let dead = &rows[usize::from(killed - 1)];
+    let living = &rows[usize::from(killed % 3)];
+    assert_eq!(dead["node"], group.address(killed).as_str());
+    assert!(dead["error"].is_string());
     for key in ["group", "term", "leader", "first", "last", "durable", "commit", "applied", "lag"] {
-        assert!(rows[killed % 3][key].is_u64(), "{key} in {}", rows[killed % 3]);
+        assert!(living[key].is_u64(), "{key} in {living}");
     }
 
-    group.spawn(killed);
-    await_some("the killed node to catch up", || {
-        let rows = group.status();
-        let applied: Vec<_> = rows.iter().map(|row| row["applied"].as_u64()).collect();
-        applied.iter().all(|one| one.is_some() && *one == applied[0]).then_some(())
-    });
-    let table = group.ask("status").done();
+    group.start(killed);
+    await_applied(&group);
+    let table = await_success("a leader", || group.ask("status")).done();
     let lines: Vec<_> = table.lines().collect();
     assert_eq!(lines.len(), 5, "a head, three rows and a summary:\n{table}");
     assert!(lines[4].starts_with("3 of 3 nodes answer; node "), "{table}");
 }
 
-fn a_watch_ends_without_an_error_when_its_reader_closes_the_pipe(runtime: &'static str) {
-    let group = Group::start(1, runtime);
-    let acquire = |scope: &str| group.ask(&format!("lease acquire {scope} --holder ann --for 10s"));
-    let mut watch = command(&format!("lease watch --nodes {}", group.address(1)))
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let mut output = BufReader::new(watch.stdout.take().unwrap());
+fn a_watch_ends_without_an_error_when_its_reader_closes_the_pipe(runtime: Runtime) {
+    let group = raft(1).on(runtime).start();
+    let acquire = |scope: &str| group.ask(&format!("lease acquire {scope} --holder ann --for 1h"));
+    let mut watch = command(&patiently(&format!("lease watch --nodes {}", group.address(1))));
+    let mut watch = Process::start(watch.stdout(Stdio::piped()).stderr(Stdio::piped()));
+    let mut output = BufReader::new(watch.child.stdout.take().unwrap());
     acquire("one").done();
     let (sender, line) = channel();
     thread::spawn(move || {
@@ -105,18 +105,18 @@ fn a_watch_ends_without_an_error_when_its_reader_closes_the_pipe(runtime: &'stat
         line.ends_with(&format!("granted  one  ann  token {}\n", line.split(' ').next().unwrap()))
     );
     acquire("two").done();
-    let status = end_of(&mut watch).expect("the watch ends");
+    let code = watch.await_end();
     let mut error = String::new();
-    watch.stderr.take().unwrap().read_to_string(&mut error).unwrap();
-    assert_eq!((status.code(), error.as_str()), (Some(0), ""));
+    watch.child.stderr.take().unwrap().read_to_string(&mut error).unwrap();
+    assert_eq!((code, error.as_str()), (Some(0), ""));
 }
 
-fn a_leader_hands_leadership_over_at_sigterm(runtime: &'static str) {
+fn a_leader_hands_leadership_over_at_sigterm(runtime: Runtime) {
     // The leader waits one election timeout for its successor, whose disk takes longer than the usual one on a busy machine.
-    let mut group = Group::start_with(3, "election_timeout_ms = 2000", runtime, false);
+    let mut group = raft(3).on(runtime).set("election_timeout_ms", 2_000).start();
     group.ask("lease acquire db --holder ann --for 10m").done();
-    let leader = group.await_leader();
-    assert_eq!(group.terminate(leader), Some(0));
+    let leader = group.leader();
+    assert_eq!(group.stop(leader), Some(0));
     let log = group.log(leader);
     let (_, after) = log.rsplit_once(&format!(": node {leader} leads in term ")).expect("it led");
     assert!(after.contains(" leads in term "), "it has logged the new leader:\n{log}");
@@ -124,68 +124,45 @@ fn a_leader_hands_leadership_over_at_sigterm(runtime: &'static str) {
     assert!(group.ask("lease list").done().contains("1 lease"));
 }
 
-/// The address of a relay to a node. Once `hold_from` is true of the bytes of a request, the next answer calls `wait` with the
-/// address of the node. No answer passes until that returns.
-fn late_relay(node: String, hold_from: fn(&str) -> bool, wait: fn(&str)) -> String {
-    type See = Box<dyn Fn(&[u8]) + Send>;
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap().to_string();
-    let (seen, waited) = (Arc::new(OnceLock::new()), Arc::new(Once::new()));
-    let pass = |mut from: TcpStream, mut to: TcpStream, see: See| {
-        thread::spawn(move || -> io::Result<()> {
-            let mut bytes = [0; 4_096];
-            while let Ok(count @ 1..) = from.read(&mut bytes) {
-                see(&bytes[..count]);
-                to.write_all(&bytes[..count])?;
-            }
-            to.shutdown(Shutdown::Both)
-        })
-    };
-    thread::spawn(move || {
-        for client in listener.incoming().flatten() {
-            let (direct, waited) = (node.clone(), Arc::clone(&waited));
-            let Ok(node) = TcpStream::connect(&node) else { return };
-            let (set, get) = (Arc::clone(&seen), Arc::clone(&seen));
-            let request = move |bytes: &[u8]| {
-                if hold_from(&String::from_utf8_lossy(bytes)) {
-                    set.get_or_init(|| ());
-                }
-            };
-            let answer = move |_: &[u8]| {
-                if get.get().is_some() {
-                    waited.call_once(|| wait(&direct));
-                }
-            };
-            pass(client.try_clone().unwrap(), node.try_clone().unwrap(), Box::new(request));
-            pass(node, client, Box::new(answer));
+/// The address of a relay to a node. Once a request has had this word, the next answer calls `wait` with the address of the node. No
+/// answer passes until that returns.
+fn late_relay(node: String, word: &'static str, wait: fn(&str)) -> String {
+    let direct = node.clone();
+    let is_seen = AtomicBool::new(false);
+    let waited = Once::new();
+    let passes = move |way, piece: &str| {
+        if way == Way::Request {
+            is_seen.fetch_or(piece.contains(word), SeqCst);
+        } else if is_seen.load(SeqCst) {
+            waited.call_once(|| wait(&direct));
         }
-    });
-    address
+        true
+    };
+    relay(node, Arc::new(passes))
 }
 
 #[test]
 fn a_lease_that_has_run_out_on_its_way_is_no_success() {
-    let group = Group::start(1, "std");
+    let group = raft(1).start();
     // A slow node begins the lease late, so no fixed delay is sure to outlast it.
     let until_free = |node: &str| {
         thread::sleep(Duration::from_secs(3));
         let is_free = || quorate(&format!("lease get door --nodes {node}")).code == Some(1);
         await_some("the end of the lease", || is_free().then_some(()));
     };
-    let late = || late_relay(group.address(1), |it| it.contains("door"), until_free);
-    let acquire = "lease acquire door --holder ann --for 2s --timeout 40s --nodes";
-    assert!(quorate(&format!("{acquire} {}", late())).failed(1).contains("too late"));
+    let late = || late_relay(group.address(1), "door", until_free);
+    let ask_late = |what: &str| quorate(&patiently(&format!("lease {what} --nodes {}", late())));
+    assert!(ask_late("acquire door --holder ann --for 2s").failed(1).contains("too late"));
     let token =
         &object(group.ask("lease acquire door --holder ann --for 2s --wait --json"))["token"];
-    quorate(&format!("lease renew door --token {token} --timeout 40s --nodes {}", late()))
-        .failed(1);
+    ask_late(&format!("renew door --token {token}")).failed(1);
 }
 
 #[test]
 fn a_client_that_waits_learns_of_a_grant_whose_answer_is_later_than_the_timeout() {
-    let group = Group::start(1, "std");
+    let group = raft(1).start();
     let wait = |_: &str| thread::sleep(Duration::from_secs(3));
-    let late = late_relay(group.address(1), |it| it.contains("annabel"), wait);
+    let late = late_relay(group.address(1), "annabel", wait);
     let acquire = "lease acquire db --holder annabel --for 1h --timeout 1s --wait 50s --nodes";
     let ran = quorate(&format!("{acquire} {late}"));
     assert!(ran.out.starts_with("db is held by annabel"), "{ran:?}");
@@ -196,7 +173,7 @@ fn a_client_that_waits_learns_of_a_grant_whose_answer_is_later_than_the_timeout(
 
 #[test]
 fn long_names_work_and_are_repeated_as_they_were_given() {
-    let group = Group::start(1, "std");
+    let group = raft(1).start();
     let (scope, holder) = ("s".repeat(255), "h".repeat(100));
     assert!(group.ask(&format!("lease get {scope}")).failed(1).contains(" is not held"));
     let lease =

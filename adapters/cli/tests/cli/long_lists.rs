@@ -1,6 +1,6 @@
 //! Lists of leases that no single answer can hold.
 
-use crate::program::{await_some, command, quorate};
+use crate::program::{await_success, quorate};
 use quorate::hlc::Stamp;
 use quorate::id::{EntryId, Index, Term};
 use quorate::lease::{Command, Name};
@@ -8,6 +8,8 @@ use quorate::time::Span;
 use quorate::{Position, StateMachine};
 use quorate_host::clock::Clock;
 use quorate_host::service::data::Beside;
+use quorate_kit::free_addresses;
+use quorate_kit::processes::patiently;
 use quorate_std::{Builder, GroupSetup, Node, ServerConfig};
 
 /// With the longest names, the list has 17 MB.
@@ -26,15 +28,14 @@ fn the_program_fetches_a_long_list_in_pages() {
             &acquire,
         );
     }
-    let (folder, address) =
-        (tempfile::tempdir().unwrap(), crate::ports::free_addresses(1)[0].to_string());
+    let (folder, address) = (tempfile::tempdir().unwrap(), free_addresses(1)[0].to_string());
     let config = GroupSetup::new().member(1, &address).node(1, folder.path()).build().unwrap();
     let ServerConfig::Raft(config, settings) = config else { panic!("it is a Raft node") };
     let _node = Node::run(Builder::raft(config, settings, Beside::new(table))).unwrap();
     let get = format!("lease get {:047} --nodes {address}", 1);
-    await_some("a leader", || command(&get).output().ok().filter(|it| it.status.success()));
+    await_success("a leader", || quorate(&get));
 
-    let list = quorate(&format!("lease list --nodes {address} --timeout 60s")).done();
+    let list = quorate(&patiently(&format!("lease list --nodes {address}"))).done();
     let names =
         list.lines().skip(1).filter_map(|it| it.split_whitespace().next()?.parse::<u64>().ok());
     assert!(names.eq((1..=count).chain([count])), "each lease once, and then their number");

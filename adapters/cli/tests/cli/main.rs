@@ -14,16 +14,17 @@ mod environment;
 mod explore;
 mod files;
 mod floods;
-mod folder;
-mod group;
+mod groups;
 mod health;
 mod histories;
+mod http;
 mod http_ending;
 mod hybrid;
 mod identities;
 mod init;
 #[cfg(target_os = "linux")]
 mod jobs;
+mod kinds;
 mod leases;
 mod long_lists;
 mod members;
@@ -34,6 +35,7 @@ mod program;
 mod recordings;
 mod recovery;
 mod refusals;
+mod relay;
 mod restores;
 mod retired;
 mod rules;
@@ -49,6 +51,3 @@ mod transfer;
 mod watches;
 mod without_quorum;
 mod wrong_input;
-
-#[path = "../../../host/tests/ports/mod.rs"]
-mod ports;

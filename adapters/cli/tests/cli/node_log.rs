@@ -1,9 +1,10 @@
 //! The log of a node: an operator learns from it alone what happened to the group.
 
-use crate::group::{Group, on_each_runtime};
-use crate::program::{PATIENCE, await_some};
+use crate::groups::{on_each_runtime, raft};
 use quorate::id::GroupId;
 use quorate_host::wire::diagnostics;
+use quorate_kit::processes::{Group, Runtime};
+use quorate_kit::{PATIENCE, await_some};
 use quorate_std::ask::answer;
 
 on_each_runtime!(the_log_of_one_node_tells_of_a_killed_leader_and_its_return);
@@ -17,9 +18,9 @@ fn text_of(line: &str) -> &str {
     text
 }
 
-fn the_log_of_one_node_tells_of_a_killed_leader_and_its_return(runtime: &'static str) {
-    let mut group = Group::start(3, runtime);
-    let figure = |group: &Group, node: usize, name: &str| {
+fn the_log_of_one_node_tells_of_a_killed_leader_and_its_return(runtime: Runtime) {
+    let mut group = raft(3).on(runtime).start();
+    let figure = |group: &Group, node: u8, name: &str| {
         let number = diagnostics::FIGURES;
         let figures = answer(&group.address(node), GroupId::new(1), PATIENCE, number).ok()??;
         let mut lines = figures.lines().filter_map(|line| line.split_once(' '));
@@ -27,16 +28,20 @@ fn the_log_of_one_node_tells_of_a_killed_leader_and_its_return(runtime: &'static
     };
     // An acknowledgement travels on the connection that will be lost. Only a leader has this figure, and the leader may change.
     let (killed, reader) = await_some("an acknowledgement", || {
-        let leader = group.await_leader();
+        let leader = group.leader();
         let reader = leader % 3 + 1;
         (figure(&group, leader, &format!("lag_node_{reader}"))? == 0).then_some((leader, reader))
     });
     group.kill(killed);
+    // A busy machine may have caused earlier elections, so only the lines since the last one of this leader count.
+    let leads = format!(": node {killed} leads in term ");
     let find = |group: &Group, what: &[String]| {
         await_some(&what.join(" … "), || {
             let log = group.log(reader);
             let whole = log.rsplit_once('\n')?.0;
-            let mut lines = whole.lines().map(text_of);
+            let lines: Vec<_> = whole.lines().map(text_of).collect();
+            let since = lines.iter().rposition(|line| line.contains(&leads))?;
+            let mut lines = lines[since..].iter().copied();
             lines.find(|line| what.iter().all(|it| line.contains(it))).map(str::to_owned)
         })
     };
@@ -55,12 +60,12 @@ fn the_log_of_one_node_tells_of_a_killed_leader_and_its_return(runtime: &'static
     };
     assert!(term(&after, " leads in term ") > term(&before, "the leader of term "));
     let successor = term(&after, &format!("node {reader}: node "));
-    assert!(successor != killed as u64 && (1..=3).contains(&successor), "{after}");
+    assert!(successor != u64::from(killed) && (1..=3).contains(&successor), "{after}");
 
     let (changes, leases) =
         (figure(&group, reader, "leader_changes"), figure(&group, reader, "leases"));
     assert!(changes >= Some(2) && leases == Some(0), "{changes:?} {leases:?}");
 
-    group.spawn(killed);
+    group.start(killed);
     find(&group, &[format!("the connection to node {killed} at {address} is back after ")]);
 }

@@ -1,6 +1,7 @@
 //! `sim planted`: the errors before it builds anything, and patches that cannot be built.
 
-use crate::program::{Ran, command};
+use crate::program::command;
+use quorate_kit::processes::Ran;
 use std::fs;
 use std::path::Path;
 use tempfile::TempDir;

@@ -1,7 +1,9 @@
 //! `serve --record` and `sim replay`: nodes are recorded, killed and replayed.
 
-use crate::group::{Group, on_each_runtime};
-use crate::program::{Ran, await_some, command, quorate};
+use crate::groups::{await_applied, on_each_runtime, raft};
+use crate::program::{command, quorate};
+use quorate_kit::await_some;
+use quorate_kit::processes::{Group, Ran, Runtime};
 use std::fs;
 use std::path::Path;
 
@@ -20,7 +22,7 @@ fn steps(ran: Ran) -> (u64, String) {
 }
 
 /// Waits until a node's recording contains a lease. The node writes its recording with a delay.
-fn await_recorded(group: &Group, node: usize, scope: &str) {
+fn await_recorded(group: &Group, node: u8, scope: &str) {
     let lease = format!("lease {scope} of ");
     await_some("a lease in a recording", || {
         let ran = replay(&group.recording(node), &["--until", ALL]);
@@ -37,12 +39,12 @@ on_each_runtime!(
     a_truncated_or_damaged_recording_is_reported,
 );
 
-fn recorded_nodes_that_were_killed_replay_bit_for_bit(runtime: &'static str) {
-    let mut group = Group::start_recorded(3, runtime);
+fn recorded_nodes_that_were_killed_replay_bit_for_bit(runtime: Runtime) {
+    let mut group = raft(3).on(runtime).recorded().start();
     for scope in ["one", "two", "three"] {
         group.ask(&format!("lease acquire {scope} --holder ann --for 10m")).done();
     }
-    let killed = group.await_leader();
+    let killed = group.leader();
     await_recorded(&group, killed, "three");
     group.kill(killed);
     let first_run = group.recording(killed);
@@ -52,15 +54,11 @@ fn recorded_nodes_that_were_killed_replay_bit_for_bit(runtime: &'static str) {
 
     // A new leader is elected and the killed node restarts. The recording of its first run is kept.
     group.ask_without(killed, "lease acquire four --holder bob --for 10m").done();
-    group.spawn(killed);
+    group.start(killed);
     group.ask("lease acquire five --holder bob --for 10m").done();
     let list = group.ask("lease list").done();
     assert!(list.contains("5 leases"), "{list}");
-    await_some("the killed node to catch up", || {
-        let rows = group.status();
-        let applied: Vec<_> = rows.iter().map(|row| row["applied"].as_u64()).collect();
-        applied.iter().all(|one| one.is_some() && *one == applied[0]).then_some(())
-    });
+    await_applied(&group);
     for node in 1..=3 {
         await_recorded(&group, node, "five");
         group.kill(node);
@@ -75,8 +73,8 @@ fn recorded_nodes_that_were_killed_replay_bit_for_bit(runtime: &'static str) {
     assert_eq!(steps(replay(&kept, &[])).1, verdict);
 }
 
-fn a_replay_prints_steps_and_state_on_request(runtime: &'static str) {
-    let mut group = Group::start_recorded(1, runtime);
+fn a_replay_prints_steps_and_state_on_request(runtime: Runtime) {
+    let mut group = raft(1).on(runtime).recorded().start();
     group.ask("lease acquire door --holder ann --for 10m").done();
     await_recorded(&group, 1, "door");
     group.kill(1);
@@ -101,8 +99,8 @@ fn a_replay_prints_steps_and_state_on_request(runtime: &'static str) {
     assert!(then.lines().last().unwrap().starts_with("replay: ok steps=3 hash="), "{then}");
 }
 
-fn a_truncated_or_damaged_recording_is_reported(runtime: &'static str) {
-    let mut group = Group::start_recorded(1, runtime);
+fn a_truncated_or_damaged_recording_is_reported(runtime: Runtime) {
+    let mut group = raft(1).on(runtime).recorded().start();
     group.ask("lease acquire door --holder ann --for 10m").done();
     await_recorded(&group, 1, "door");
     group.kill(1);

@@ -1,22 +1,14 @@
 //! A node drops connections that send invalid frames, and refuses a port or data folder that is in use.
 
-use crate::group::{Group, on_each_runtime};
-use crate::program::{PATIENCE, await_some, quorate};
-use quorate::id::GroupId;
-use quorate_host::wire::frame::{self, Kind};
-use quorate_host::wire::protocol::Hello;
-use std::fs;
+use crate::groups::{GROUP, hello, on_each_runtime, raft};
+use crate::program::quorate;
+use quorate_kit::PATIENCE;
+use quorate_kit::processes::{Group, Runtime};
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 
-const GROUP: GroupId = GroupId::new(1);
-
-fn hello() -> Vec<u8> {
-    frame::encode(Kind::Hello, GROUP, &Hello::Client).unwrap()
-}
-
 /// Sends bytes to a node, and waits until the node closes the connection.
-fn send(group: &Group, bytes: &[u8]) {
+pub(crate) fn send(group: &Group, bytes: &[u8]) {
     let mut stream = TcpStream::connect(group.address(1)).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
     stream.set_write_timeout(Some(PATIENCE)).unwrap();
@@ -40,26 +32,26 @@ on_each_runtime!(
     a_port_or_data_folder_in_use_is_refused,
 );
 
-fn a_node_drops_a_connection_with_invalid_frames_and_serves_others(runtime: &'static str) {
-    let group = Group::start(1, runtime);
+fn a_node_drops_a_connection_with_invalid_frames_and_serves_others(runtime: Runtime) {
+    let group = raft(1).on(runtime).start();
     let strangers = [
         (b"GET / HTTP/1.1\r\nHost: quorate\r\n\r\n".to_vec(), "no quorate frame"),
-        (with(hello(), 0, &u32::MAX.to_le_bytes()), "no quorate frame"),
-        (with(hello(), 4, &[9]), "speaks version 9"),
-        (with(hello(), 8, &[7]), "group 7"),
-        (with(hello(), 16, &[1, 2, 3, 4]), "checksum"),
-        ([hello(), vec![0x5a; 4096]].concat(), "no quorate frame"),
+        (with(hello(GROUP), 0, &u32::MAX.to_le_bytes()), "no quorate frame"),
+        (with(hello(GROUP), 4, &[9]), "speaks version 9"),
+        (with(hello(GROUP), 8, &[7]), "group 7"),
+        (with(hello(GROUP), 16, &[1, 2, 3, 4]), "checksum"),
+        ([hello(GROUP), vec![0x5a; 4096]].concat(), "no quorate frame"),
     ];
     for (number, (bytes, why)) in strangers.into_iter().enumerate() {
         send(&group, &bytes);
-        await_some(why, || group.log(1).contains(why).then_some(()));
-        let scope = format!("lease acquire scope{number} --holder ann --for 10s");
+        group.await_line(1, why);
+        let scope = format!("lease acquire scope{number} --holder ann --for 1h");
         assert!(group.ask(&scope).done().contains("is held by ann"));
     }
 }
 
-fn a_request_to_another_group_is_refused_at_once(runtime: &'static str) {
-    let group = Group::start(1, runtime);
+fn a_request_to_another_group_is_refused_at_once(runtime: Runtime) {
+    let group = raft(1).on(runtime).start();
     let nodes = format!("--group 2 --timeout 1h --nodes {}", group.address(1));
     for ask in ["lease list", "status"] {
         let ran = quorate(&format!("{ask} {nodes}"));
@@ -68,26 +60,27 @@ fn a_request_to_another_group_is_refused_at_once(runtime: &'static str) {
     }
 }
 
-fn a_port_or_data_folder_in_use_is_refused(runtime: &'static str) {
-    let mut group = Group::start(1, runtime);
-    let config = group.config(1);
-    let serve = format!("serve --runtime {runtime} --config {}", config.display());
+fn a_port_or_data_folder_in_use_is_refused(runtime: Runtime) {
+    let mut group = raft(1).on(runtime).start();
+    let serve = group.serve(1);
     let line = quorate(&serve).failed(1);
     assert!(line.contains("data/1 is in use by another process: stop it"), "{line}");
 
     group.kill(1);
-    let text = group.configuration(1);
-    fs::write(&config, text.replace("id = 1", "id = 2")).unwrap();
+    let text = group.files.read("node1.toml");
+    group.files.write("node1.toml", &text.replace("id = 1", "id = 2"));
     let line = quorate(&serve).failed(2);
     assert!(line.contains("belongs to node 1 of group 1"), "{line}");
-    fs::write(&config, text.replace("[consensus_group]", "[consensus_group]\nid = 5")).unwrap();
+    group
+        .files
+        .write("node1.toml", &text.replace("[consensus_group]", "[consensus_group]\nid = 5"));
     let line = quorate(&serve).failed(2);
     assert!(line.contains("not to node 1 of group 5"), "{line}");
 
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port().to_string();
     let own = group.address(1);
-    fs::write(&config, text.replace(&own, &format!("127.0.0.1:{port}"))).unwrap();
+    group.files.write("node1.toml", &text.replace(&own, &format!("127.0.0.1:{port}")));
     let line = quorate(&serve).failed(1);
     assert!(line.starts_with(&format!("cannot listen on 127.0.0.1:{port}: ")), "{line}");
 }

@@ -1,8 +1,6 @@
 //! Changes of a node whose actor retires before they are merged.
 
-use crate::group::Group;
-use crate::program::{PATIENCE, await_some, quorate};
-use crate::without_quorum::{anyway, leave_alone, start};
+use crate::without_quorum::{anyway, leave_alone, start, three};
 use quorate::codec::decode_all;
 use quorate::crdt::{Actor, Document, Wanted};
 use quorate::data::{Command, Data};
@@ -14,6 +12,8 @@ use quorate::limits::ACTORS;
 use quorate::{Position, StateMachine};
 use quorate_host::service::data::Beside;
 use quorate_host::service::either::Extended;
+use quorate_kit::PATIENCE;
+use quorate_kit::processes::Group;
 use quorate_std::client::Client;
 use std::fs;
 
@@ -28,13 +28,13 @@ fn retire() -> Group {
 }
 
 fn replace(times: u64) -> Group {
-    let mut group = start("std", 600_000, false);
-    await_some("rules 7", || group.log(1).contains("the group has rules 7").then_some(()));
+    let mut group = start(three());
+    group.await_line(1, "the group has rules 7");
     leave_alone(&mut group, 1);
     anyway(&group, "data add visits 7");
     group.kill(1);
-    group.spawn(2);
-    group.spawn(3);
+    group.start(2);
+    group.start(3);
     let at = Position { entry: EntryId::new(Term::new(1), Index::new(1)), stamp: Stamp::ZERO };
     let mut data = Data::default();
     data.apply(at, &Command::Add { name: visits(), amount: 1 });
@@ -54,7 +54,7 @@ fn replace(times: u64) -> Group {
 /// `data merge` for node 1 must fail, and name the number and the place of its change.
 fn assert_merge_fails(group: &Group, place: &str) {
     let merge = format!("data merge --config {}", group.config(1).display());
-    let (line, place) = (group.ask_without(1, &merge).failed(1), group.data(1).join(place));
+    let (line, place) = (group.ask_without(1, &merge).failed(1), group.folder(1).join(place));
     assert!(line.contains("(1 value written)"), "{line}");
     assert!(line.contains(&format!("they stay in {}", place.display())), "{line}");
 }
@@ -63,25 +63,20 @@ fn assert_merge_fails(group: &Group, place: &str) {
 fn changes_of_a_retired_actor_are_kept_as_soon_as_the_disk_takes_them() {
     let mut group = retire();
     assert_merge_fails(&group, "aside");
-    let (draft, kept) = (group.data(1).join("kept.new"), group.data(1).join("kept-1"));
-    let await_line = |group: &Group, words: &str| {
-        await_some(words, || group.log(1).contains(words).then_some(()));
-    };
+    let (draft, kept) = (group.folder(1).join("kept.new"), group.folder(1).join("kept-1"));
     // No file can be written in the place of a folder.
     fs::create_dir(&draft).expect("a folder");
-    group.spawn(1);
-    await_line(&group, "which the node keeps trying");
+    group.start(1);
+    group.await_line(1, "which the node keeps trying");
     group.kill(1);
     assert_merge_fails(&group, "aside");
 
-    group.spawn(1);
-    await_some("a second failure", || {
-        (group.log(1).matches("which the node keeps trying").count() == 2).then_some(())
-    });
+    group.start(1);
+    group.await_line(1, "which the node keeps trying");
     fs::remove_dir(&draft).expect("a folder");
-    await_line(&group, "can be stored again");
-    await_line(&group, "(1 value written), and no longer");
-    await_line(&group, &format!("stays in {}", kept.display()));
+    group.await_line(1, "can be stored again");
+    group.await_line(1, "(1 value written), and no longer");
+    group.await_line(1, &format!("stays in {}", kept.display()));
     let mut data = Data::default();
     *data.document_mut() = decode_all(&fs::read(&kept).expect("a file")).expect("a document");
     assert_eq!(data.count(visits()), 8);
@@ -99,8 +94,8 @@ fn recover_says_where_the_changes_of_a_retired_actor_stay() {
     let mut group = retire();
     (2..=3).for_each(|node| group.kill(node));
     // As if the node had taken over these changes, and had crashed before it applied the entries that retire their actor.
-    fs::rename(group.data(1).join("aside"), group.data(2).join("aside")).expect("a folder");
-    let out = quorate(&format!("recover --config {}", group.config(2).display())).done();
+    fs::rename(group.folder(1).join("aside"), group.folder(2).join("aside")).expect("a folder");
+    let out = group.run_on(2, "recover").done();
     let line = out.lines().find(|it| it.starts_with("not merged")).expect(&out);
     assert!(!line.contains("no room"), "{line}");
     assert!(line.contains("(1 value written") && line.contains("before-"), "{out}");

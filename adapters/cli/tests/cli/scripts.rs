@@ -1,10 +1,10 @@
 //! `sim script`: each script in `tests/scripts` prints exactly its `.out` file, and errors name the line of
 //! the script. `QUORATE_BLESS=1` writes the `.out` files again.
 
-use crate::program::{Ran, command, quorate};
-use std::fs::{self, File};
+use crate::program::{PROGRAM, quorate, with_input};
+use quorate_kit::processes::{Folder, Ran};
+use std::fs;
 use std::path::{Path, PathBuf};
-use tempfile::TempDir;
 
 /// The scripts in `tests/scripts`.
 fn scripts() -> Vec<PathBuf> {
@@ -33,11 +33,9 @@ fn every_script_prints_its_expected_output() {
 
 /// Runs a script from a file.
 fn run(text: &str) -> Ran {
-    let folder = TempDir::new().unwrap();
-    let file = folder.path().join("script.txt");
-    fs::write(&file, text).unwrap();
-    let ran = quorate(&format!("sim script {}", file.display()));
-    Ran { err: ran.err.replace(&format!("{}:", file.display()), "FILE:"), ..ran }
+    let folder = Folder::new(PROGRAM);
+    folder.write("FILE", text);
+    folder.run("sim script FILE")
 }
 
 #[test]
@@ -71,12 +69,7 @@ fn a_refused_request_is_printed_and_the_script_continues() {
 
 #[test]
 fn a_dash_reads_standard_input() {
-    let folder = TempDir::new().unwrap();
-    let file = folder.path().join("script.txt");
-    let from = |text: &str| {
-        fs::write(&file, text).unwrap();
-        Ran::of(command("sim script -").stdin(File::open(&file).unwrap()))
-    };
+    let from = |text: &str| with_input("sim script -", text);
     let out = from("add-nodes 1 voters=(1)\ncampaign 1\nstabilize\n").done();
     assert!(
         out.ends_with(

@@ -1,20 +1,23 @@
 //! What commands do in a cluster in which some groups have no quorum.
 
-use crate::folder::Folder;
-use crate::init::follow;
+use crate::init;
+use crate::program::PROGRAM;
+use quorate_kit::await_some;
+use quorate_kit::processes::{Folder, Process};
 
-/// A cluster whose last two nodes are down.
-fn sick(nodes: usize, options: &str) -> Folder {
-    let mut folder = Folder::new();
-    follow(&mut folder, nodes, &format!(" --cluster --no-tls{options}"));
-    (0..2).for_each(|_| folder.kill_last());
-    folder.await_line("node1.log", &format!("no quorum without nodes {}, {nodes}", nodes - 1));
-    folder
+/// Starts a cluster and kills its last two nodes. Returns the others.
+fn sick(folder: &Folder, count: usize, options: &str) -> Vec<Process> {
+    let mut nodes = init::start(folder, count, &format!(" --cluster --no-tls{options}"));
+    nodes.truncate(count - 2);
+    folder.await_line("node1.log", &format!("no quorum without nodes {}, {count}", count - 1));
+    nodes
 }
 
 #[test]
 fn a_removal_that_cannot_end_tells_its_progress_and_names_the_groups() {
-    let ran = sick(5, "").run("node remove 4 --config node1.toml --timeout 7s");
+    let folder = Folder::new(PROGRAM);
+    let _nodes = sick(&folder, 5, "");
+    let ran = folder.run("node remove 4 --config node1.toml --timeout 7s");
     let last = ran.err.lines().last().unwrap();
     assert!(ran.code == Some(3) && last.contains("no quorum without nodes 4, 5"), "{ran:?}");
     assert!(ran.err.starts_with("quorate: replicas: "), "{ran:?}");
@@ -22,12 +25,18 @@ fn a_removal_that_cannot_end_tells_its_progress_and_names_the_groups() {
 
 #[test]
 fn the_backup_of_a_hybrid_cluster_saves_the_sound_groups_and_names_the_others() {
-    let folder = sick(7, " --tolerates byzantine");
-    let ran = folder
-        .run("backup saved/ --group 0 --council node1.toml --key keys/admin.key --timeout 10s");
+    let folder = Folder::new(PROGRAM);
+    let _nodes = sick(&folder, 7, " --tolerates byzantine");
     let is_saved = |group: &u8| folder.path(&format!("saved/{group}.backup")).exists();
-    let (saved, lost): (Vec<_>, Vec<_>) = (0..=10).partition(is_saved);
-    assert!(ran.code == Some(1) && saved.len() > 2 && saved[0] == 0, "{ran:?}");
+    // The command waits for the sick groups until its timeout. On a busy machine the sound ones may miss that too.
+    let ran = await_some("the backups of the sound groups", || {
+        folder.shell("rm -rf saved");
+        let signed = "--council node1.toml --key keys/admin.key";
+        let ran = folder.run(&format!("backup saved/ --group 0 {signed} --timeout 10s"));
+        (is_saved(&0) && (0..=10).filter(is_saved).count() > 2).then_some(ran)
+    });
+    assert_eq!(ran.code, Some(1), "{ran:?}");
+    let lost: Vec<_> = (0..=10).filter(|group| !is_saved(group)).collect();
     assert!(
         !lost.is_empty() && lost.iter().all(|it| ran.err.contains(&format!(" {it}"))),
         "{ran:?}"

@@ -1,7 +1,9 @@
 //! `status`: who leads, the exit codes, and what the nodes count.
 
-use crate::group::{Group, on_each_runtime};
-use crate::program::{await_some, quorate};
+use crate::groups::{on_each_runtime, raft};
+use crate::program::{await_success, quorate};
+use quorate_kit::await_some;
+use quorate_kit::processes::{Runtime, patiently};
 use serde_json::Value;
 
 on_each_runtime! {
@@ -10,26 +12,27 @@ on_each_runtime! {
     durations_and_the_lag_of_followers_are_shown,
 }
 
-fn nodes_without_a_leader_have_an_exit_code_of_their_own(runtime: &'static str) {
-    let mut group = Group::start(3, runtime);
-    assert_eq!(group.ask("status").code, Some(0));
-    assert_eq!(group.ask("status --json").code, Some(0));
-    let leader = group.await_leader();
+fn nodes_without_a_leader_have_an_exit_code_of_their_own(runtime: Runtime) {
+    let mut group = raft(3).on(runtime).start();
+    // On a busy machine an election may be under way at any time.
+    await_success("a table with a leader", || group.ask("status"));
+    await_success("rows with a leader", || group.ask("status --json"));
+    let leader = group.leader();
     group.kill(leader);
     group.kill(leader % 3 + 1);
-    let status = format!("status --timeout 2s --nodes {}", group.addresses_without(0));
+
     let ran = await_some("the last node to notice", || {
-        let ran = quorate(&status);
+        let ran = group.ask("status");
         (ran.code != Some(0)).then_some(ran)
     });
     assert_eq!((ran.code, ran.err.as_str()), (Some(4), ""), "{ran:?}");
     assert!(ran.out.contains("\n1 of 3 nodes answer; none of them leads"), "{ran:?}");
-    let ran = quorate(&format!("{status} --json"));
+    let ran = group.ask("status --json");
     assert_eq!((ran.code, ran.out.lines().count(), ran.err.as_str()), (Some(4), 3, ""), "{ran:?}");
 }
 
-fn leases_are_shown_with_their_limit(runtime: &'static str) {
-    let mut group = Group::start(1, runtime);
+fn leases_are_shown_with_their_limit(runtime: Runtime) {
+    let mut group = raft(1).on(runtime).start();
     group.ask("lease acquire db --holder ann --for 10m").done();
     let row = &group.status()[0];
     let limit = row["figures"]["leases_limit"].as_u64().expect("a limit");
@@ -38,8 +41,7 @@ fn leases_are_shown_with_their_limit(runtime: &'static str) {
     assert!(out.contains(&format!("; leases 1 of {limit}; rules ")), "{out}");
 
     assert_eq!(group.ask("lease limit 1000000").done(), "done\n");
-    group.kill(1);
-    group.spawn(1);
+    group.restart(1);
     let shows_limit =
         || group.ask("status").out.contains("; leases 1 of 1000000; rules ").then_some(());
     await_some("the new limit after a restart", shows_limit);
@@ -47,8 +49,8 @@ fn leases_are_shown_with_their_limit(runtime: &'static str) {
     assert_eq!(refused.code, Some(2), "{refused:?}");
 }
 
-fn durations_and_the_lag_of_followers_are_shown(runtime: &'static str) {
-    let group = Group::start(3, runtime);
+fn durations_and_the_lag_of_followers_are_shown(runtime: Runtime) {
+    let group = raft(3).on(runtime).start();
     group.ask("lease acquire db --holder ann --for 10m").done();
     // The leader may change while the nodes are asked.
     await_some("the figures of a leader and two followers", || {
@@ -66,10 +68,10 @@ fn durations_and_the_lag_of_followers_are_shown(runtime: &'static str) {
 
 #[test]
 fn two_groups_with_one_number_are_a_fault() {
-    let groups = [Group::start(1, "std"), Group::start(1, "std")];
+    let groups = [raft(1).start(), raft(1).start()];
     let [one, other] = groups.each_ref().map(|group| group.address(1));
     for json in ["", " --json"] {
-        let ran = quorate(&format!("status{json} --nodes {one},{other}"));
+        let ran = quorate(&patiently(&format!("status{json} --nodes {one},{other}")));
         assert_eq!((ran.code, ran.err.lines().count()), (Some(1), 1), "{ran:?}");
         assert!(ran.err.contains("fault: node 1 at 127.0.0.1:"), "{ran:?}");
         assert_eq!(ran.err.starts_with("quorate: "), json.is_empty(), "{ran:?}");
@@ -79,17 +81,16 @@ fn two_groups_with_one_number_are_a_fault() {
 
 #[test]
 fn one_address_shows_all_members_and_alone_decides_the_exit_code() {
-    let mut group = Group::start(3, "std");
+    let mut group = raft(3).start();
     group.kill(1);
     let given = group.address(3);
-    let status = |options: &str| quorate(&format!("status --timeout 20s --nodes {given}{options}"));
+    let status = |options: &str| quorate(&patiently(&format!("status --nodes {given}{options}")));
     let out = await_some("a leader", || {
         Some(status("")).filter(|it| it.code == Some(0) && it.out.contains("leads in term"))
     });
     assert!(out.out.contains(&format!("\n1     {} ", group.address(1))), "{out:?}");
     assert!(out.out.contains("\n2 of 3 nodes answer; "), "{out:?}");
-    let rows: Vec<Value> =
-        status(" --json").out.lines().map(|it| serde_json::from_str(it).unwrap()).collect();
+    let rows = status(" --json").rows();
     assert!(rows.len() == 3 && rows[0]["node"] == 3 && rows[2]["node"] == 2, "{rows:?}");
     assert!(rows[1]["node"] == group.address(1) && rows[1]["member"] == 1, "{rows:?}");
     // A member that was given under another name has one row.
@@ -97,12 +98,9 @@ fn one_address_shows_all_members_and_alone_decides_the_exit_code() {
     assert_eq!(status(&format!(",{alias} --json")).out.lines().count(), 3);
 
     // A group of one takes the address of the dead member.
-    let text = format!(
-        "[node]\nid = 1\nlisten = \"{0}\"\ndata = \"other\"\n[[member]]\nid = 1\naddress = \"{0}\"\n",
-        group.address(1)
-    );
-    std::fs::write(group.config(1), text).unwrap();
-    group.spawn(1);
+    group.write_file(1, &[1]);
+    group.set(1, "node", "data", "other");
+    group.start(1);
     let ran = await_some("the other group", || {
         Some(status("")).filter(|it| it.code == Some(0) && it.out.contains("of another group"))
     });

@@ -1,38 +1,34 @@
 //! `transfer`: leadership goes to the node that the operator names, or the command says why not.
 
-use crate::group::Group;
-use crate::program::{Ran, await_some, quorate};
-use crate::rules::{Kind, Nodes};
-use serde_json::Value;
+use crate::groups::{acquire, four_with_rules_1, raft};
+use crate::program::await_success;
+use quorate_kit::processes::{Ran, Runtime};
+use quorate_kit::{Kind, await_some};
 
 /// On a busy machine a node may miss an election timeout, so a refusal is tried again.
 fn await_done(transfer: impl Fn() -> Ran) -> String {
-    await_some("a transfer", || Some(transfer()).filter(|it| it.code == Some(0))).done()
+    await_success("a transfer", transfer).done()
 }
 
 fn leadership_goes_to_each_node_that_runs(kind: Kind) {
-    let mut nodes = Nodes::start(kind);
-    let first = nodes.addresses[0].clone();
-    let ask = |what: &str| quorate(&format!("{what} --timeout 20s --nodes {first}"));
+    let mut group = four_with_rules_1(kind);
     for node in [2, 3, 1] {
         await_some("the chosen leader", || {
-            let out = await_done(|| ask(&format!("transfer {node}")));
+            let out = await_done(|| group.ask_at(&[1], &format!("transfer {node}")));
             assert_eq!(out, format!("node {node} leads group 1\n"));
-            let out = ask("status --json").out;
-            let rows: Vec<Value> =
-                out.lines().map(|it| serde_json::from_str(it).unwrap()).collect();
-            assert_eq!(rows.len(), 4, "{out}");
+            let rows = group.ask_at(&[1], "status --json").rows();
+            assert_eq!(rows.len(), 4, "{rows:?}");
             (rows[node - 1]["role"] == "leader").then_some(())
         });
     }
-    assert!(ask("transfer 9").failed(1).contains("node 9 is no member"));
-    nodes.kill(3);
+    assert!(group.ask_at(&[1], "transfer 9").failed(1).contains("node 9 is no member"));
+    group.kill(4);
     await_some("a leader that misses the node", || {
-        let ran = ask("transfer 4");
+        let ran = group.ask_at(&[1], "transfer 4");
         assert_ne!(ran.code, Some(0), "{ran:?}");
         ran.err.contains("node 4 does not answer the leader").then_some(())
     });
-    nodes.acquire();
+    acquire(&group, 1);
 }
 
 #[test]
@@ -52,7 +48,7 @@ fn in_one_of_many_groups() {
 
 #[test]
 fn a_learner_does_not_lead() {
-    let mut group = Group::start(1, "tokio");
+    let mut group = raft(1).on(Runtime::Tokio).start();
     let learner = group.join();
     await_some("a learner", || group.ask("members").out.contains("learner").then_some(()));
     let line = group.ask(&format!("transfer {learner}")).failed(1);
@@ -61,11 +57,11 @@ fn a_learner_does_not_lead() {
 
 #[test]
 fn only_an_administrator_hands_leadership_over() {
-    let group = Group::start_secured(2, "tokio");
-    let successor = 3 - group.await_leader();
-    let line = group.ask(&format!("transfer {successor}")).failed(1);
+    let group = raft(2).on(Runtime::Tokio).secured().start();
+    let successor = 3 - group.leader();
+    group.run("keys keys --client ann").done();
+    let transfer = |who| group.ask(&format!("transfer {successor} --identity keys/{who}.pem"));
+    let line = transfer("ann").failed(1);
     assert!(line.contains("needs the role `administer`"), "{line}");
-    let identity = group.identity("node-1").display().to_string();
-    let nodes = group.addresses_without(0);
-    await_done(|| quorate(&format!("transfer {successor} --nodes {nodes} --identity {identity}")));
+    await_done(|| transfer("node-1"));
 }

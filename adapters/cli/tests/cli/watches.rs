@@ -1,23 +1,15 @@
 //! Watches lose nothing in silence, with the program and over HTTP.
 
-use crate::group::Group;
-use crate::ports::free_addresses;
-use crate::program::{PATIENCE, Ran, await_some};
+use crate::groups::raft;
+use crate::http::with_http;
+use quorate_kit::processes::{Group, Ran, Runtime};
+use quorate_kit::{PATIENCE, await_some};
 use serde_json::Value;
-use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::net::TcpStream;
-
-/// Starts a node again with an HTTP port, and returns its address.
-pub(crate) fn with_http(group: &mut Group, node: usize) -> String {
-    let http = free_addresses(1)[0].to_string();
-    group.kill(node);
-    group.spawn_with(node, &format!(" --http {http}"));
-    http
-}
+use std::net::{SocketAddr, TcpStream};
 
 /// Sends a request, whose answer comes without chunks. `None` if the port is not open.
-pub(crate) fn get(http: &str, path: &str, headers: &str) -> Option<BufReader<TcpStream>> {
+fn open(http: SocketAddr, path: &str, headers: &str) -> Option<BufReader<TcpStream>> {
     let mut stream = TcpStream::connect(http).ok()?;
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
     write!(stream, "GET {path} HTTP/1.0\r\nHost: x\r\n{headers}\r\n").ok()?;
@@ -35,7 +27,7 @@ fn read_to(stream: &mut BufReader<TcpStream>, start: &str) -> String {
 
 fn rows(ran: &Ran) -> Vec<Value> {
     assert_eq!(ran.code, Some(0), "{ran:?}");
-    ran.out.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    ran.rows()
 }
 
 fn watch(group: &Group, after: &str, events: usize) -> Ran {
@@ -50,12 +42,13 @@ fn cursor(row: &Value) -> &str {
 fn a_watch_resumes_inside_an_entry() {
     // On a slow machine a lease may run out before the restart. Then the test begins again.
     let (group, http, all) = await_some("an entry that ends three leases", || {
-        let mut group = Group::start(1, "std");
+        let mut group = raft(1).start();
         for scope in ["a", "b", "c"] {
-            group.ask(&format!("lease acquire {scope} --holder ann --for 2s")).done();
+            let ran = group.ask(&format!("lease acquire {scope} --holder ann --for 2s"));
+            (!ran.err.contains("too late")).then(|| ran.done())?;
         }
         // The next leader extends the leases to the same moment.
-        let http = with_http(&mut group, 1);
+        let http = with_http(&mut group, 1, "");
         let all = rows(&watch(&group, "0", 6));
         (all[3]["index"] == all[5]["index"]).then_some((group, http, all))
     });
@@ -64,23 +57,22 @@ fn a_watch_resumes_inside_an_entry() {
     assert_eq!(rows(&watch(&group, cursor(&ends[0]), 1)), ends[1..]);
 
     let header = format!("Last-Event-ID: {}\r\n", cursor(&ends[0]));
-    let text = read_to(&mut get(&http, "/v1/events?after=0", &header).unwrap(), "data: ");
+    let text = read_to(&mut open(http, "/v1/events?after=0", &header).unwrap(), "data: ");
     assert!(text.contains(&format!("id: {}\nevent: expired\n", cursor(&ends[1]))), "{text}");
-    let refusal = read_to(&mut get(&http, "/v1/events", "Last-Event-ID: x\r\n").unwrap(), "{");
+    let refusal = read_to(&mut open(http, "/v1/events", "Last-Event-ID: x\r\n").unwrap(), "{");
     assert!(refusal.contains(" 400 ") && refusal.contains("Last-Event-ID"), "{refusal}");
 }
 
 #[test]
 fn a_watch_says_that_its_place_is_one_of_another_group() {
-    let mut group = Group::start(1, "tokio");
+    let mut group = raft(1).on(Runtime::Tokio).start();
     let acquire = |group: &Group, scope: &str| {
         group.ask(&format!("lease acquire {scope} --holder ann --for 10m")).done();
     };
     acquire(&group, "old");
     let old = rows(&watch(&group, "0", 1)).remove(0);
-    group.kill(1);
-    fs::remove_dir_all(group.data(1)).unwrap();
-    group.spawn(1);
+    group.lose_disk(1);
+    group.start(1);
     acquire(&group, "new");
     acquire(&group, "newer");
     // A group whose members have the same keys as before has the same identity.
@@ -97,10 +89,10 @@ fn a_watch_says_that_its_place_is_one_of_another_group() {
 
 #[test]
 fn a_stream_of_events_begins_at_once_and_ends_without_a_quorum() {
-    let mut group = Group::start(2, "std");
+    let mut group = raft(2).start();
     group.kill(2);
-    let http = with_http(&mut group, 1);
-    let mut stream = await_some("the HTTP port", || get(&http, "/v1/events", ""));
+    let http = with_http(&mut group, 1, "");
+    let mut stream = await_some("the HTTP port", || open(http, "/v1/events", ""));
     let head = read_to(&mut stream, "retry: ");
     assert!(head.contains("x-accel-buffering: no"), "{head}");
     read_to(&mut stream, "event: unavailable");

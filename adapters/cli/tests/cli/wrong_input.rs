@@ -1,22 +1,21 @@
 //! A mistake in the command line or in a file is reported in one line, and no node starts.
 
-use crate::program::{PATIENCE, quorate};
-use std::fs;
+use crate::program::{PROGRAM, quorate};
+use quorate_kit::PATIENCE;
+use quorate_kit::processes::Folder;
 use std::time::Instant;
-use tempfile::TempDir;
 
 const GOOD: &str = "[node]\nid = 1\nlisten = \"127.0.0.1:7001\"\ndata = \"data\"\n\
                     [[member]]\nid = 1\naddress = \"127.0.0.1:7001\"\n";
 
 /// The error of `serve` for the valid file with `from` replaced by `to`.
 fn serve_with(from: &str, to: &str) -> String {
-    let folder = TempDir::new().unwrap();
-    let file = folder.path().join("node.toml");
+    let folder = Folder::new(PROGRAM);
     assert!(GOOD.contains(from));
-    fs::write(&file, GOOD.replacen(from, to, 1)).unwrap();
-    let line = quorate(&format!("serve --config {}", file.display())).failed(2);
-    assert!(!folder.path().join("data").exists(), "no node starts");
-    line.strip_prefix(&format!("{}:", file.display())).expect("FILE:LINE").to_owned()
+    folder.write("node.toml", &GOOD.replacen(from, to, 1));
+    let line = folder.run("serve --config node.toml").failed(2);
+    assert!(!folder.path("data").exists(), "no node starts");
+    line.strip_prefix("node.toml:").expect("FILE:LINE").to_owned()
 }
 
 #[test]

@@ -1,87 +1,81 @@
 //! Clients and their holders are part of the group's state.
 
-use super::nodes::{BYZANTINE, Nodes};
-use std::fs;
+use super::{await_clients, hybrid};
+use quorate_kit::processes::{Group, NodeFile};
 
-/// Adds a client to the file of a node, or to a copy of it.
-fn with_client(nodes: &Nodes, id: u64, key: &str, holder: &str) -> String {
-    let key = nodes.run(&format!("council key {key}")).done();
-    let table = format!("[[client]]\nid = 2\nkey = \"{}\"\nholder = \"{holder}\"\n", key.trim());
-    fs::read_to_string(nodes.file(id)).unwrap() + &table
+/// Lists the client 2 in a file, with the key in the file `key` and the holder `bob`.
+fn add_bob(group: &Group, file: &mut NodeFile, key: &str) {
+    let key = group.run(&format!("council key {key}")).done();
+    file.append("client").set("id", 2).set("key", key.trim()).set("holder", "bob");
 }
 
-fn as_operator(nodes: &Nodes, arguments: &str) -> String {
-    nodes
-        .run(&format!("council client {arguments} --config 11.toml --key operator --timeout 40s"))
-        .done()
+fn as_operator(group: &Group, arguments: &str) -> String {
+    group.operate(&format!("council client {arguments}")).done()
 }
 
 #[test]
 fn the_operator_adds_a_client_replaces_its_key_and_locks_it_out_while_the_nodes_run() {
-    let mut nodes = Nodes::new(4, BYZANTINE, "both");
-    nodes.start_all("");
-    nodes.await_clients();
+    let mut group = hybrid(4).on_both().start();
+    await_clients(&group);
     // One node on tokio is left, so the answers need one on threads.
-    nodes.kill(13);
+    group.kill(13);
     let migrates = |key: &str, timeout: &str| {
-        let options = format!("--council {key}.toml --key {key} --timeout {timeout}");
-        nodes.run(&format!("lease migrate {key} --to cat --for 10m {options}")).code == Some(0)
+        let options = format!("--council {key}.toml --key {key} {timeout}");
+        group.decide(&format!("lease migrate {key} --to cat --for 10m {options}")).code == Some(0)
     };
     for (key, former) in [("bob", None), ("new", Some("bob"))] {
-        fs::write(nodes.path(&format!("{key}.toml")), with_client(&nodes, 11, key, "bob")).unwrap();
-        let public = nodes.run(&format!("council key {key}")).done();
-        let said = as_operator(&nodes, &format!("2 --public-key {} --holder bob", public.trim()));
+        let mut file = group.file(11);
+        add_bob(&group, &mut file, key);
+        group.files.write(&format!("{key}.toml"), &file.to_string());
+        let public = group.run(&format!("council key {key}")).done();
+        let said = as_operator(&group, &format!("2 --public-key {} --holder bob", public.trim()));
         assert_eq!(said, "client 2 speaks for bob\n");
-        assert!(migrates(key, "40s"));
-        assert!(former.is_none_or(|it| !migrates(it, "2s")));
+        assert!(migrates(key, ""));
+        assert!(former.is_none_or(|it| !migrates(it, "--timeout 2s")));
     }
-    let by_ann = nodes.run("council client 2 --remove --config 11.toml --key ann");
+    let by_ann = group.operate("council client 2 --remove --key keys/admin.key");
     assert!(by_ann.err.contains("only the operator"), "{}", by_ann.err);
-    assert_eq!(as_operator(&nodes, "2 --remove"), "client 2 is locked out\n");
-    assert!(!migrates("new", "2s"));
-    nodes.decide("lease acquire db --holder ann --for 10m").done();
+    assert_eq!(as_operator(&group, "2 --remove"), "client 2 is locked out\n");
+    assert!(!migrates("new", "--timeout 2s"));
+    group.decide("lease acquire db --holder ann --for 10m").done();
 }
 
 #[test]
 fn a_file_with_a_typing_mistake_is_named_and_changes_no_answer() {
-    let mut nodes = Nodes::new(4, BYZANTINE, "both");
-    nodes.edit(12, |text| text.replace("holder = \"ann\"", "holder = \"anne\""));
-    nodes.start_all("");
-    let line = nodes.await_line(12, "client 1 has");
+    let mut group = hybrid(4).on_both().write();
+    group.set(12, "client", "holder", "anne");
+    group.start_all();
+    let line = group.await_line(12, "client 1 has");
     assert!(
         line.contains("`holder = \"anne\"` in this file and `holder = \"ann\"` in the group"),
         "{line}"
     );
-    assert!(nodes.ask("status").out.contains("client 1 has"));
-    nodes.decide("lease acquire db --holder ann --for 10m").done();
-    assert!(nodes.decide("lease migrate db --to bob --for 10m").done().contains("belongs to bob"));
-    assert!(!nodes.log(11).contains("client 1"));
+    assert!(group.ask("status").out.contains("client 1 has"));
+    group.decide("lease acquire db --holder ann --for 10m").done();
+    assert!(group.decide("lease migrate db --to bob --for 10m").done().contains("belongs to bob"));
+    assert!(!group.log(11).contains("client 1"));
 
     // Node 12 replays the migration with a file that lacks the client.
-    nodes.decide("lease list").done();
-    nodes.kill(12);
-    nodes.edit(12, |text| text.replace("id = 1\n", "id = 5\n"));
-    nodes.start(12, "");
-    nodes.await_line(12, "client 1 is in the group and not in this file");
-    nodes.await_line(12, "client 5 is in this file and not in the group");
+    group.decide("lease list").done();
+    group.kill(12);
+    group.set(12, "client", "id", 5);
+    group.start(12);
+    group.await_line(12, "client 1 is in the group and not in this file");
+    group.await_line(12, "client 5 is in this file and not in the group");
     // Only nodes 11 and 13 can sign, and they need the report of node 12.
-    nodes.kill(14);
-    assert!(nodes.decide("lease list").done().contains("bob"));
+    group.kill(14);
+    assert!(group.decide("lease list").done().contains("bob"));
 }
 
 #[test]
 fn a_client_that_is_added_to_the_files_is_listed() {
-    let mut nodes = Nodes::new(4, BYZANTINE, "both");
-    nodes.start_all("");
-    nodes.await_clients();
-    for id in nodes.ids() {
-        nodes.kill(id);
-        fs::write(nodes.file(id), with_client(&nodes, id, "bob", "bob")).unwrap();
-        nodes.start(id, "");
+    let mut group = hybrid(4).on_both().start();
+    await_clients(&group);
+    for id in group.ids() {
+        group.edit(id, |file| add_bob(&group, file, "bob"));
+        group.restart(id);
     }
-    let as_bob = |line: &str| {
-        nodes.run(&format!("{line} --for 10m --council 11.toml --key bob --timeout 40s")).done()
-    };
+    let as_bob = |line: &str| group.decide(&format!("{line} --for 10m --key bob")).done();
     as_bob("lease acquire db --holder bob");
     assert!(as_bob("lease migrate db --to ann").contains("belongs to ann"));
 }

@@ -1,20 +1,20 @@
 //! The lease commands with `--council`.
 
-use super::nodes::Nodes;
+use crate::groups::launch;
+use quorate_kit::Kind;
+use quorate_kit::processes::patiently;
 
 #[test]
 fn a_holder_with_a_long_name_claims_a_lease_for_a_job() {
-    let mut nodes = Nodes::new(4, "tolerates = \"byzantine\"", "both");
+    let mut group = launch(Kind::Hybrid, 4).numbered_from(11).on_both().write();
     let holder = "h".repeat(100);
-    for id in nodes.ids() {
-        nodes.edit(id, |text| text.replace("holder = \"ann\"", &format!("holder = \"{holder}\"")));
-    }
-    nodes.start_all("");
-    let moved = nodes.decide(&format!("lease migrate db --to {holder} --for 1h")).done();
+    group.ids().into_iter().for_each(|id| group.set(id, "client", "holder", &*holder));
+    group.start_all();
+    let moved = group.decide(&format!("lease migrate db --to {holder} --for 1h")).done();
     assert!(moved.starts_with(&format!("db belongs to {holder} with token ")), "{moved}");
-    let council = "--council 11.toml --key ann --timeout 40s";
+    let council = patiently("--council node11.toml --key keys/admin.key");
     let token =
-        nodes.run(&format!("lease run db --holder {holder} {council} -- printenv QUORATE_TOKEN"));
+        group.run(&format!("lease run db --holder {holder} {council} -- printenv QUORATE_TOKEN"));
     assert!(moved.contains(&format!(" token {};", token.done().trim())), "{moved}");
-    assert!(nodes.decide("lease get db").failed(1).starts_with("db is not held"));
+    assert!(group.decide("lease get db").failed(1).starts_with("db is not held"));
 }

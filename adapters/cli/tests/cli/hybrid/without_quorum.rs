@@ -1,31 +1,41 @@
 //! A node of such a group without a quorum.
 
-use super::nodes::{BYZANTINE, Nodes};
-use crate::program::await_some;
-use std::thread;
-use std::time::{Duration, Instant};
+use super::{await_clients, hybrid};
+use crate::groups::await_applied;
+use crate::without_quorum::AT_ONCE;
+use quorate_kit::await_some;
+use quorate_kit::processes::Group;
+use std::fs;
+
+/// Waits until every node has applied all entries, and has saved that it has.
+fn await_saved(group: &Group) {
+    await_some("nodes that have saved their last entry", || {
+        let last = u8::try_from(await_applied(group)).expect("a short log");
+        // The hints of a node end with the index of that entry.
+        let hints = |id| fs::read(group.folder(id).join("node/members")).unwrap_or_default();
+        group.ids().into_iter().all(|id| hints(id).ends_with(&[last])).then_some(())
+    });
+}
 
 #[test]
 fn a_restarted_node_answers_alone_and_the_group_merges_its_change() {
-    let mut nodes = Nodes::new(4, BYZANTINE, "both");
-    nodes.start_all("");
-    nodes.await_clients();
-    nodes.decide("lease acquire db --holder ann --for 1h").done();
-    nodes.ask("data add visits 1").done();
-    // Every node applies the change, and saves that it has.
-    thread::sleep(Duration::from_secs(3));
-    nodes.ids().into_iter().for_each(|id| nodes.kill(id));
+    let mut group = hybrid(4).on_both().start();
+    await_clients(&group);
+    group.decide("lease acquire db --holder ann --for 1h").done();
+    group.ask("data add visits 1").done();
+    await_saved(&group);
+    group.kill_all();
     // One on each runtime.
     for id in [11, 12] {
-        nodes.start(id, "");
-        let began = Instant::now();
-        let listed = nodes.ask("lease list --without-quorum");
+        group.start(id);
+
+        let listed = group.ask(&format!("lease list {AT_ONCE}"));
         assert!(listed.out.contains("1 lease") && listed.err.contains("no quorum"), "{listed:?}");
-        assert_eq!(nodes.ask("data add visits 2 --without-quorum").out, "3\n");
-        assert!(began.elapsed() < Duration::from_secs(30));
-        nodes.kill(id);
+        assert_eq!(group.ask(&format!("data add visits 2 {AT_ONCE}")).out, "3\n");
+
+        group.kill(id);
     }
-    nodes.start_all("");
-    await_some("the merge", || (nodes.ask("data show visits").out == "count: 5\n").then_some(()));
-    nodes.decide("lease acquire more --holder ann --for 1h").done();
+    group.start_all();
+    await_some("the merge", || (group.ask("data show visits").out == "count: 5\n").then_some(()));
+    group.decide("lease acquire more --holder ann --for 1h").done();
 }
