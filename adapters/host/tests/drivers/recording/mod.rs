@@ -5,7 +5,7 @@ mod group;
 mod machines;
 mod node;
 
-use node::{Heard, Node};
+use node::{Heard, fill, live, open};
 use quorate::time::Instant;
 use quorate_host::group::raft::driver::Event;
 use quorate_host::observer::recording::{End, Error, Given, Replay, Sum};
@@ -16,8 +16,9 @@ const ROOM: u64 = 1 << 30;
 
 /// The recording of a node that runs for a short time.
 fn recording() -> Vec<u8> {
-    let (folder, tape) = (tempfile::tempdir().unwrap(), Heard::default());
-    Node::open(folder.path(), 0, table(), tape.clone(), ROOM).live();
+    let folder = tempfile::tempdir().unwrap();
+    let tape = Heard::default();
+    live(&mut open(folder.path(), 0, table(), tape.clone(), ROOM));
     tape.bytes()
 }
 
@@ -36,7 +37,8 @@ fn replay(bytes: &[u8]) -> Result<(u64, Sum, End, Option<u64>), Error> {
 
 /// The content of each record, with its offset.
 fn records(bytes: &[u8]) -> Vec<(usize, Vec<u8>)> {
-    let (mut at, mut found) = (8, Vec::new());
+    let mut at = 8;
+    let mut found = Vec::new();
     while at < bytes.len() {
         let length = u32::from_le_bytes(bytes[at..at + 4].try_into().unwrap()) as usize;
         found.push((at, bytes[at + 8..at + 8 + length].to_vec()));
@@ -80,11 +82,11 @@ fn a_restarted_node_replays_from_what_was_on_its_disk() {
     let folder = tempfile::tempdir().unwrap();
     for run in 0..4 {
         let tape = Heard::default();
-        let mut node = Node::open(folder.path(), run, table(), tape.clone(), ROOM);
+        let mut node = open(folder.path(), run, table(), tape.clone(), ROOM);
         if run == 2 {
-            node.fill();
+            fill(&mut node);
         }
-        node.live();
+        live(&mut node);
         let then = node.driver.replica().clone();
         drop(node);
         let bytes = tape.bytes();
@@ -185,10 +187,11 @@ fn a_truncated_recording_replays_up_to_its_last_complete_record() {
 
 #[test]
 fn a_recording_ends_at_its_limit_and_the_node_continues() {
-    let (folder, tape) = (tempfile::tempdir().unwrap(), Heard::default());
-    let mut node = Node::open(folder.path(), 0, table(), tape.clone(), 1_000);
-    node.live();
-    node.live();
+    let folder = tempfile::tempdir().unwrap();
+    let tape = Heard::default();
+    let mut node = open(folder.path(), 0, table(), tape.clone(), 1_000);
+    live(&mut node);
+    live(&mut node);
     assert_eq!(node.driver.replica().state().list("", None).count(), 2);
     assert_eq!(*tape.said.lock().unwrap(), ["it has reached its limit"], "once");
     let bytes = tape.bytes();
@@ -203,21 +206,22 @@ fn a_failing_tape_does_not_disturb_the_node() {
     for patience in [0, 1, 5] {
         let folder = tempfile::tempdir().unwrap();
         let tape = Heard::failing_after(patience);
-        let mut node = Node::open(folder.path(), 0, table(), tape.clone(), ROOM);
-        node.live();
+        let mut node = open(folder.path(), 0, table(), tape.clone(), ROOM);
+        live(&mut node);
         assert_eq!(node.driver.replica().state().list("", None).count(), 2);
-        assert!(node.effects.replies >= 6);
+        assert!(node.effects.replies.len() >= 6);
         assert!(tape.said.lock().unwrap().is_empty(), "the tape has reported the reason itself");
     }
 }
 
 #[test]
 fn an_idle_node_is_recorded_in_few_bytes() {
-    let (folder, tape) = (tempfile::tempdir().unwrap(), Heard::default());
-    let mut node = Node::open(folder.path(), 0, table(), tape.clone(), ROOM);
+    let folder = tempfile::tempdir().unwrap();
+    let tape = Heard::default();
+    let mut node = open(folder.path(), 0, table(), tape.clone(), ROOM);
     let before = tape.bytes().len();
     for _ in 0..100 {
-        node.take(vec![Event::Tick]);
+        node.settle(vec![Event::Tick]);
     }
     let each = (tape.bytes().len() - before) / 100;
     assert!(each <= 32, "{each} bytes a tick");
@@ -227,7 +231,11 @@ fn an_idle_node_is_recorded_in_few_bytes() {
 fn a_replay_returns_the_inputs_of_the_node() {
     let bytes = recording();
     let mut replay = Replay::open(&bytes[..], table()).unwrap();
-    let (mut ticks, mut submitted, mut reads, mut confirmed, mut admitted) = (0, 0, 0, 0, 0);
+    let mut ticks = 0;
+    let mut submitted = 0;
+    let mut reads = 0;
+    let mut confirmed = 0;
+    let mut admitted = 0;
     let mut last = Instant::ORIGIN;
     while let Some(step) = replay.next().unwrap() {
         match &step.given {

@@ -3,18 +3,30 @@
 #![expect(clippy::disallowed_types, reason = "a `HashMap` is one of the mistakes")]
 
 use quorate::Position;
-use quorate_host::service::application::laws::{Law, check, without_quorum};
+use quorate_host::service::application::laws::{Broken, Law, check, without_quorum};
 use quorate_host::service::application::{Application, Class, Counter, Register, Set};
 use serde::{Deserialize, Serialize};
+use std::cell::Cell;
 use std::collections::HashMap;
 
-const RIGHT: u8 = 0;
-const SUMS: u8 = 1;
-const OVERWRITES: u8 = 2;
-const SELLS_ALONE: u8 = 3;
-const RESETS: u8 = 4;
-const HASHES: u8 = 5;
-const REFUNDS_ALONE: u8 = 6;
+#[derive(Clone, Copy, PartialEq)]
+enum Mistake {
+    Sums,
+    Overwrites,
+    SellsAlone,
+    Resets,
+    Hashes,
+    RefundsAlone,
+}
+
+thread_local! {
+    /// The mistake of all shops on this thread. A parameter of the type would compile the laws again for each mistake.
+    static PLANTED: Cell<Option<Mistake>> = const { Cell::new(None) };
+}
+
+fn has(mistake: Mistake) -> bool {
+    PLANTED.get() == Some(mistake)
+}
 
 /// Nodes sort a `HashMap`, but not what hides one.
 fn in_any_order<S: serde::Serializer>(all: &HashMap<u8, u8>, to: S) -> Result<S::Ok, S::Error> {
@@ -22,7 +34,7 @@ fn in_any_order<S: serde::Serializer>(all: &HashMap<u8, u8>, to: S) -> Result<S:
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]
-struct Shop<const MISTAKE: u8> {
+struct Shop {
     sold: u32,
     #[serde(serialize_with = "in_any_order")]
     prices: HashMap<u8, u8>,
@@ -43,7 +55,7 @@ enum Command {
     Queue(u32),
 }
 
-impl<const MISTAKE: u8> Application for Shop<MISTAKE> {
+impl Application for Shop {
     type Command = Command;
     type Response = ();
     type Query = ();
@@ -51,10 +63,10 @@ impl<const MISTAKE: u8> Application for Shop<MISTAKE> {
 
     fn apply(&mut self, at: Position, command: &Command) {
         match command {
-            Command::Sell if MISTAKE == RESETS => self.visits = Counter::default(),
-            Command::Sell if MISTAKE == HASHES => self.prices.extend((0..9).zip(0..)),
+            Command::Sell if has(Mistake::Resets) => self.visits = Counter::default(),
+            Command::Sell if has(Mistake::Hashes) => self.prices.extend((0..9).zip(0..)),
             Command::Sell => self.sold += 1,
-            Command::Visit(_) if MISTAKE == REFUNDS_ALONE && self.sold > 0 => self.sold -= 1,
+            Command::Visit(_) if has(Mistake::RefundsAlone) && self.sold > 0 => self.sold -= 1,
             Command::Visit(count) => self.visits.add(at, *count),
             Command::Write(text) => self.sign.set(at, text.clone()),
             Command::Wish(item) => self.wishes.insert(at, *item),
@@ -67,7 +79,7 @@ impl<const MISTAKE: u8> Application for Shop<MISTAKE> {
 
     fn class(command: &Command) -> Class {
         match command {
-            Command::Sell if MISTAKE != SELLS_ALONE => Class::Normal,
+            Command::Sell if !has(Mistake::SellsAlone) => Class::Normal,
             _ => Class::Mergeable,
         }
     }
@@ -76,9 +88,9 @@ impl<const MISTAKE: u8> Application for Shop<MISTAKE> {
         self.visits.merge(&other.visits);
         self.sign.merge(&other.sign);
         self.wishes.merge(&other.wishes);
-        self.record = match MISTAKE {
-            SUMS => self.record + other.record,
-            OVERWRITES => other.record,
+        self.record = match PLANTED.get() {
+            Some(Mistake::Sums) => self.record + other.record,
+            Some(Mistake::Overwrites) => other.record,
             _ => self.record.max(other.record),
         };
     }
@@ -93,25 +105,30 @@ fn commands() -> Vec<Command> {
         .collect()
 }
 
+fn check_with(mistake: Option<Mistake>, commands: &[Command]) -> Result<(), Broken> {
+    PLANTED.set(mistake);
+    check::<Shop>(commands)
+}
+
 #[test]
 fn counters_registers_sets_and_a_maximum_keep_all_laws() {
-    check::<Shop<RIGHT>>(&commands()).unwrap();
-    check::<Shop<RIGHT>>(&[Command::Wish(1), Command::Forget(1)]).unwrap();
-    check::<Shop<RIGHT>>(&[]).unwrap();
+    check_with(None, &commands()).unwrap();
+    check_with(None, &[Command::Wish(1), Command::Forget(1)]).unwrap();
+    check_with(None, &[]).unwrap();
 }
 
 #[test]
 fn each_mistake_is_named_with_a_short_run() {
     let found = [
-        (check::<Shop<SUMS>>(&commands()), Law::Idempotent, "Queue"),
-        (check::<Shop<OVERWRITES>>(&commands()), Law::Monotonic, "Queue"),
-        (check::<Shop<SELLS_ALONE>>(&commands()), Law::Mergeable, "Sell"),
-        (check::<Shop<REFUNDS_ALONE>>(&commands()), Law::Mergeable, "Visit"),
-        (check::<Shop<RESETS>>(&commands()), Law::Monotonic, "Sell"),
-        (check::<Shop<HASHES>>(&commands()), Law::Encoding, "Sell"),
+        (Mistake::Sums, Law::Idempotent, "Queue"),
+        (Mistake::Overwrites, Law::Monotonic, "Queue"),
+        (Mistake::SellsAlone, Law::Mergeable, "Sell"),
+        (Mistake::RefundsAlone, Law::Mergeable, "Visit"),
+        (Mistake::Resets, Law::Monotonic, "Sell"),
+        (Mistake::Hashes, Law::Encoding, "Sell"),
     ];
-    for (checked, law, command) in found {
-        let broken = checked.unwrap_err();
+    for (mistake, law, command) in found {
+        let broken = check_with(Some(mistake), &commands()).unwrap_err();
         assert!(broken.law == law && broken.steps.len() <= 6, "{law:?}: {broken}");
         assert!(broken.steps.last().unwrap().contains(command), "{broken}");
     }

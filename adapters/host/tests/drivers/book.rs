@@ -1,5 +1,6 @@
 //! The address book follows the log before anything is committed, and ignores older hints.
 
+use crate::leases::first_of;
 use quorate::hlc::Stamp;
 use quorate::id::{EntryId, Incarnation, Index, NodeId, Slot, Term};
 use quorate::lease::{Command, Table};
@@ -7,42 +8,16 @@ use quorate::membership::Address;
 use quorate::membership::roster::{self, MemberId};
 use quorate::raft::Message;
 use quorate::replica::{Body, Entry, Header};
-use quorate::time::{Instant, Now, Wall};
-use quorate_host::config::Config;
-use quorate_host::group::raft::driver::{Driver, Event, Io};
+use quorate_host::group::raft::driver::Event;
 use quorate_host::service::lease::table;
-use quorate_host::storage::store::{self, Store, Task};
 use quorate_host::wire::address_book::Book;
 use quorate_host::wire::protocol::{MemberMessage, Welcome};
+use quorate_kit::drivers::{Node, TODAY, at};
 use std::path::Path;
-use std::sync::Arc;
-
-/// A time in 2026, in milliseconds.
-const TODAY: u64 = 1_790_000_000_000;
-
-#[derive(Default)]
-struct Disk(Vec<Task>);
-
-impl Io for Disk {
-    fn send(&mut self, _: Slot, _: &Arc<[u8]>) {}
-    fn reply(&mut self, _: u64, _: Vec<u8>) {}
-    fn disk(&mut self, task: Task) {
-        self.0.push(task);
-    }
-    fn leader(&mut self, _: Option<NodeId>) {}
-    fn members(&mut self, _: &Book) {}
-}
 
 /// Node 1, one of three founders, at slot 0.
-fn open(folder: &Path) -> (Driver<Table>, Store, Now) {
-    let mut text = "[node]\nid = 1\nlisten = \"127.0.0.1:1\"\ndata = \"data\"\n".to_owned();
-    for id in 1..=3 {
-        text += &format!("[[member]]\nid = {id}\naddress = \"127.0.0.1:{id}\"\n");
-    }
-    let config = Config::parse("node.toml", &text, folder).expect("a valid configuration");
-    let now = Now::both(Instant::from_micros(1), Wall::from_micros(TODAY * 1_000));
-    let (replica, store) = store::open(&config, table(), now).expect("an undamaged disk");
-    (Driver::new(&config, replica, store.book().clone()), store, now)
+fn open(folder: &Path) -> Node<Table> {
+    Node::open(&first_of(3, folder), table(), at(1)).expect("an undamaged disk")
 }
 
 fn member_id(node: u64, incarnation: u64) -> MemberId {
@@ -50,16 +25,21 @@ fn member_id(node: u64, incarnation: u64) -> MemberId {
 }
 
 fn admit(id: MemberId, slot: u8) -> roster::Command {
-    let (address, slot) = (Address::default(), Slot::new(slot));
-    roster::Command::Admit { life: id, address, slot, replaces: None }
+    roster::Command::Admit {
+        life: id,
+        address: Address::default(),
+        slot: Slot::new(slot),
+        replaces: None,
+    }
 }
 
 /// A leader's uncommitted entries, after one of term 1.
 fn append(term: u64, prev: u64, bodies: Vec<Body<Command>>) -> MemberMessage<Command> {
-    let (term, count) = (Term::new(term), bodies.len() as u32);
+    let term = Term::new(term);
+    let count = bodies.len() as u32;
     let before = if prev == 0 { Term::new(0) } else { Term::new(1) };
     let prev = EntryId::new(before, Index::new(prev));
-    let entries = (TODAY + prev.index.number()..).zip(bodies);
+    let entries = (TODAY / 1_000 + prev.index.number()..).zip(bodies);
     let entries = entries.map(|(at, body)| Entry { stamp: Stamp::at_millis(at), body }).collect();
     let message =
         Message::Append { term, prev, entries: term, count, commit: Index::ZERO, round: 1 };
@@ -68,12 +48,9 @@ fn append(term: u64, prev: u64, bodies: Vec<Body<Command>>) -> MemberMessage<Com
 }
 
 /// Passes a message to the driver, and performs the tasks for the disk.
-fn hear(node: &mut (Driver<Table>, Store, Now), from: u8, message: MemberMessage<Command>) {
-    let (driver, store, now) = node;
-    let mut disk = Disk::default();
-    let event = Event::Member(Slot::new(from), message);
-    driver.take(*now, std::iter::once(event), &mut disk);
-    store.perform(disk.0.into_iter()).expect("the disk works");
+fn hear(node: &mut Node<Table>, from: u8, message: MemberMessage<Command>) {
+    node.take(vec![Event::Member(Slot::new(from), message)]);
+    node.write();
 }
 
 fn identify(book: &Book, from: MemberId, since: u64) -> Result<Slot, Welcome> {
@@ -85,11 +62,12 @@ fn the_member_at_a_slot_is_the_one_in_the_log_committed_or_not() {
     let folder = tempfile::tempdir().unwrap();
     let mut node = open(folder.path());
     assert_eq!(
-        identify(node.0.book(), member_id(3, 11), 0),
+        identify(node.driver.book(), member_id(3, 11), 0),
         Ok(Slot::new(2)),
         "a founder's first connection"
     );
-    let (slot, since) = (Slot::new(3), Index::new(3));
+    let slot = Slot::new(3);
+    let since = Index::new(3);
     let commands = [
         admit(member_id(3, 10), 2),
         admit(member_id(4, 5), 3),
@@ -109,17 +87,17 @@ fn the_member_at_a_slot_is_the_one_in_the_log_committed_or_not() {
         assert_eq!(identify(book, member_id(4, 5), 3), Err(Welcome::NotAMember), "{when}");
         assert_eq!(identify(book, member_id(5, 6), 6), Ok(slot), "{when}");
     };
-    assert_eq!(node.0.replica().applied().entry.index, Index::ZERO);
-    check_book(node.0.book(), "while it runs");
+    assert_eq!(node.driver.replica().applied().entry.index, Index::ZERO);
+    check_book(node.driver.book(), "while it runs");
 
     drop(node);
     std::fs::remove_file(folder.path().join("data/members")).unwrap();
     let mut node = open(folder.path());
-    check_book(node.1.book(), "restarted without hints");
+    check_book(node.store.book(), "restarted without hints");
 
     hear(&mut node, 2, append(2, 1, vec![Body::Barrier]));
     assert_eq!(
-        identify(node.0.book(), member_id(5, 6), 6),
+        identify(node.driver.book(), member_id(5, 6), 6),
         Err(Welcome::NotAMember),
         "its entry was replaced"
     );

@@ -2,17 +2,16 @@
 
 #![allow(deprecated, reason = "the types of earlier releases are tested here too")]
 
+use crate::leases::first_of;
 use quorate::Position;
 use quorate::id::Index;
 use quorate::time::{Instant, Now, Wall};
 use quorate_host::app::{App, Replicated};
-use quorate_host::config::Config;
 use quorate_host::service::data::Beside;
 use quorate_host::storage::backup::{Backup, begin_now, restore};
 use quorate_host::storage::store;
 use serde::{Deserialize, Serialize, Serializer};
 use std::cell::RefCell;
-use std::path::Path;
 
 thread_local! {
     /// What happens whenever the state is saved.
@@ -45,13 +44,6 @@ fn state() -> Beside<Replicated<Watched>> {
     Beside::new(Replicated(Watched))
 }
 
-fn config(folder: &Path, data: &str) -> Config {
-    let text = format!(
-        "[node]\nid = 1\nlisten = \"127.0.0.1:1\"\ndata = \"{data}\"\n[[member]]\nid = 1\naddress = \"127.0.0.1:1\"\n"
-    );
-    Config::parse("node.toml", &text, folder).unwrap()
-}
-
 /// So many seconds after a time in 2026.
 fn at(seconds: u64) -> Now {
     Now::both(Instant::from_micros(1), Wall::from_micros((1_790_000_000 + seconds) * 1_000_000))
@@ -61,9 +53,10 @@ fn at(seconds: u64) -> Now {
 #[test]
 fn no_other_start_opens_the_folder_between_the_check_and_the_new_snapshot() {
     let folder = tempfile::tempdir().unwrap();
-    let (mut lost, _) = store::open(&config(folder.path(), "lost"), state(), at(0)).unwrap();
+    let lost = first_of(1, &folder.path().join("lost"));
+    let (mut lost, _) = store::open(&lost, state(), at(0)).unwrap();
     lost.begin_group(Index::new(1), |_| Ok::<_, ()>(())).unwrap();
-    let config = config(folder.path(), "data");
+    let config = first_of(1, folder.path());
     restore(&config, &Backup::of(&lost, (1, 1)).unwrap(), state(), at(1)).unwrap();
 
     let (tell, told) = std::sync::mpsc::channel();

@@ -1,6 +1,6 @@
 //! Recordings of a state machine that panics, and of one that was changed afterwards.
 
-use super::node::{Heard, Node};
+use super::node::{Heard, open};
 use super::{FRONT, ROOM, records};
 use quorate::hlc::Stamp;
 use quorate::id::ClientId;
@@ -50,13 +50,14 @@ impl Service for Superstitious {
 
 #[test]
 fn a_step_that_panics_is_the_last_of_its_recording() {
-    let (folder, tape) = (tempfile::tempdir().unwrap(), Heard::default());
-    let mut node = Node::open(folder.path(), 0, Superstitious::default(), tape.clone(), ROOM);
+    let folder = tempfile::tempdir().unwrap();
+    let tape = Heard::default();
+    let mut node = open(folder.path(), 0, Superstitious::default(), tape.clone(), ROOM);
     let client = ClientId::new(1);
-    node.ask(Ask::Submit(replica::Request::Open { client }));
-    node.ask(Ask::Submit(replica::Request::Command { client, sequence: 1, command: 6 }));
+    node.ask(1, Ask::Submit(replica::Request::Open { client }));
+    node.ask(1, Ask::Submit(replica::Request::Command { client, sequence: 1, command: 6 }));
     let last = replica::Request::Command { client, sequence: 2, command: 7 };
-    catch_unwind(AssertUnwindSafe(|| node.ask(Ask::Submit(last)))).expect_err("thirteen");
+    catch_unwind(AssertUnwindSafe(|| _ = node.ask(1, Ask::Submit(last)))).expect_err("thirteen");
     drop(node);
     let bytes = tape.bytes();
     assert!(matches!(Replay::open(&bytes[..], table()), Err(Error::OtherKind { .. })));
@@ -73,12 +74,13 @@ fn a_step_that_panics_is_the_last_of_its_recording() {
 
 #[test]
 fn a_replay_detects_a_state_machine_with_other_responses() {
-    let (folder, tape) = (tempfile::tempdir().unwrap(), Heard::default());
-    let mut node = Node::open(folder.path(), 0, Superstitious::default(), tape.clone(), ROOM);
+    let folder = tempfile::tempdir().unwrap();
+    let tape = Heard::default();
+    let mut node = open(folder.path(), 0, Superstitious::default(), tape.clone(), ROOM);
     let client = ClientId::new(1);
-    node.ask(Ask::Submit(replica::Request::Open { client }));
+    node.ask(1, Ask::Submit(replica::Request::Open { client }));
     let before = node.driver.replica().applied().entry.index;
-    node.ask(Ask::Submit(replica::Request::Command { client, sequence: 1, command: 6 }));
+    node.ask(1, Ask::Submit(replica::Request::Command { client, sequence: 1, command: 6 }));
     drop(node);
     let bytes = tape.bytes();
     let changed = Superstitious { sum: 0, boast: 1 };
