@@ -1,11 +1,9 @@
 //! An application in whole servers: a correct one passes, and each usual mistake is named with a short run.
 
-#![cfg(all(feature = "swarm", feature = "applications"))]
 #![expect(clippy::disallowed_types, reason = "a `HashMap` is one of the mistakes")]
 
 #[path = "../examples/shop/shop.rs"]
 mod shop;
-#[path = "application/upgrade.rs"]
 mod upgrade;
 
 use quorate::Position;
@@ -18,6 +16,7 @@ use quorate_sim::nodes::application::{Failure, Mistake, Totals};
 use serde::{Deserialize, Serialize};
 use shop::Command::{self, Deliver, Sell, Visit};
 use shop::Shop;
+use std::cell::Cell;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::time::SystemTime;
@@ -87,20 +86,28 @@ fn a_seed_always_gives_the_same_run() {
     assert_eq!(simulation::<Shop>().run(4..6).unwrap(), simulation::<Shop>().run(4..6).unwrap());
 }
 
-const HASH_FIELD: u8 = 0;
-const HASH_INSIDE: u8 = 1;
-const SECONDS: u8 = 2;
-const NANOS: u8 = 3;
-const SKIPS: u8 = 4;
-const SELLS_ALONE: u8 = 5;
-const OVERSELLS: u8 = 6;
-const ADDS: u8 = 7;
-const PANICS: u8 = 8;
-const OVERWRITES: u8 = 9;
+#[derive(Clone, Copy, PartialEq)]
+enum Flaw {
+    HashField,
+    HashInside,
+    Seconds,
+    Nanos,
+    Skips,
+    SellsAlone,
+    Oversells,
+    Adds,
+    Panics,
+    Overwrites,
+}
+
+thread_local! {
+    /// The flaw of each [`Flawed`] on this thread. A parameter of the type would compile its encodings and laws again for each flaw.
+    static FLAW: Cell<Flaw> = panic!("the test has chosen no flaw");
+}
 
 /// The shop with a mistake.
 #[derive(Clone, Default, Serialize, Deserialize)]
-struct Flawed<const MISTAKE: u8> {
+struct Flawed {
     shop: Shop,
     sales: HashMap<String, u32>,
     delivered_at: u128,
@@ -110,7 +117,7 @@ struct Flawed<const MISTAKE: u8> {
     guests: u64,
 }
 
-impl<const MISTAKE: u8> Application for Flawed<MISTAKE> {
+impl Application for Flawed {
     type Command = Command;
     type Response = bool;
     type Query = String;
@@ -118,22 +125,22 @@ impl<const MISTAKE: u8> Application for Flawed<MISTAKE> {
 
     fn apply(&mut self, at: Position, command: &Command) -> bool {
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap();
-        match (MISTAKE, command) {
-            (HASH_FIELD, Sell(item)) => *self.sales.entry(item.clone()).or_default() += 1,
-            (HASH_INSIDE, Sell(_)) => {
+        match (FLAW.get(), command) {
+            (Flaw::HashField, Sell(item)) => *self.sales.entry(item.clone()).or_default() += 1,
+            (Flaw::HashInside, Sell(_)) => {
                 let any = HashMap::<_, _>::from_iter(self.shop.stock.clone()).into_keys().next();
                 return self.shop.apply(at, &Sell(any.unwrap_or_default()));
             }
-            (SECONDS, Deliver(..)) => self.delivered_at = now.as_secs().into(),
-            (NANOS, Deliver(..)) => self.delivered_at = now.as_nanos(),
-            (SKIPS, Sell(_)) => self.takings += 3,
-            (OVERSELLS, Sell(_)) if self.left() < 1 => return false,
-            (OVERSELLS, Sell(_)) => {
+            (Flaw::Seconds, Deliver(..)) => self.delivered_at = now.as_secs().into(),
+            (Flaw::Nanos, Deliver(..)) => self.delivered_at = now.as_nanos(),
+            (Flaw::Skips, Sell(_)) => self.takings += 3,
+            (Flaw::Oversells, Sell(_)) if self.left() < 1 => return false,
+            (Flaw::Oversells, Sell(_)) => {
                 self.sold.add(at, 1);
                 return true;
             }
-            (ADDS | OVERWRITES, Visit) => self.guests += 1,
-            (PANICS, Sell(item)) => return self.shop.stock[item] > 0,
+            (Flaw::Adds | Flaw::Overwrites, Visit) => self.guests += 1,
+            (Flaw::Panics, Sell(item)) => return self.shop.stock[item] > 0,
             _ => {}
         }
         self.shop.apply(at, command)
@@ -144,8 +151,8 @@ impl<const MISTAKE: u8> Application for Flawed<MISTAKE> {
     }
 
     fn class(command: &Command) -> Class {
-        match (MISTAKE, command) {
-            (SELLS_ALONE | OVERSELLS, Sell(_)) => Class::Mergeable,
+        match (FLAW.get(), command) {
+            (Flaw::SellsAlone | Flaw::Oversells, Sell(_)) => Class::Mergeable,
             _ => Shop::class(command),
         }
     }
@@ -153,21 +160,27 @@ impl<const MISTAKE: u8> Application for Flawed<MISTAKE> {
     fn merge(&mut self, other: &Self) {
         self.shop.merge(&other.shop);
         self.sold.merge(&other.sold);
-        self.guests = other.guests + if MISTAKE == OVERWRITES { 0 } else { self.guests };
+        self.guests = other.guests + if FLAW.get() == Flaw::Overwrites { 0 } else { self.guests };
     }
 }
 
-impl<const MISTAKE: u8> Flawed<MISTAKE> {
+impl Flawed {
     fn left(&self) -> i64 {
         self.shop.stock.values().sum::<i64>() - self.sold.get()
     }
+}
+
+fn flawed(flaw: Flaw) -> Simulation<Flawed> {
+    FLAW.set(flaw);
+    simulation()
 }
 
 /// Requires a report within 200 seeds that names the mistake, and has so many steps at most, one of them with this command.
 fn named<A: Application>(
     simulation: &Simulation<A>,
     mistake: Mistake,
-    (most, command): (usize, &str),
+    most: usize,
+    command: &str,
 ) -> Failure {
     let failure = *simulation.run(seeds().start..seeds().start + 200).unwrap_err();
     println!("{failure}");
@@ -181,54 +194,55 @@ fn named<A: Application>(
 
 #[test]
 fn a_hash_map_on_whose_order_nothing_depends_is_no_mistake() {
-    simulation::<Flawed<HASH_FIELD>>().run(0..4).unwrap();
+    flawed(Flaw::HashField).run(0..4).unwrap();
 }
 
 #[test]
 fn the_order_of_a_hash_map_inside_apply_is_named() {
-    let failure = named(&simulation::<Flawed<HASH_INSIDE>>(), Mistake::HashOrder, (4, "Sell"));
+    let failure = named(&flawed(Flaw::HashInside), Mistake::HashOrder, 4, "Sell");
     assert!(failure.to_string().contains("`BTreeMap`"), "{failure}");
 }
 
 #[test]
 fn a_wall_clock_in_seconds_is_named() {
-    let failure = named(&simulation::<Flawed<SECONDS>>(), Mistake::WallClock, (1, "Deliver"));
+    let failure = named(&flawed(Flaw::Seconds), Mistake::WallClock, 1, "Deliver");
     assert!(failure.what.contains("delivered_at"));
 }
 
 #[test]
 fn a_wall_clock_in_nanoseconds_is_named() {
-    named(&simulation::<Flawed<NANOS>>(), Mistake::WallClock, (1, "Deliver"));
+    named(&flawed(Flaw::Nanos), Mistake::WallClock, 1, "Deliver");
 }
 
 #[test]
 fn a_field_left_out_of_the_snapshot_is_named() {
-    named(&simulation::<Flawed<SKIPS>>(), Mistake::Snapshot, (2, "Sell"));
+    named(&flawed(Flaw::Skips), Mistake::Snapshot, 2, "Sell");
 }
 
 #[test]
 fn a_mergeable_command_that_changes_a_normal_field_is_named() {
-    named(&simulation::<Flawed<SELLS_ALONE>>(), Mistake::NotMergeable, (2, "Sell"));
+    named(&flawed(Flaw::SellsAlone), Mistake::NotMergeable, 2, "Sell");
 }
 
 #[test]
 fn a_mergeable_command_that_needs_a_quorum_for_an_invariant_is_named() {
     let tea = || "tea".to_owned();
     let commands = [Deliver(tea(), 1), Sell(tea()), Sell(tea())];
-    let simulation = Simulation::<Flawed<OVERSELLS>>::new(commands, [tea()]);
+    FLAW.set(Flaw::Oversells);
+    let simulation = Simulation::<Flawed>::new(commands, [tea()]);
     let simulation = simulation.invariant("nothing is sold twice", |it| it.left() >= 0);
-    let failure = named(&simulation, Mistake::NotMergeable, (8, "without a quorum"));
+    let failure = named(&simulation, Mistake::NotMergeable, 8, "without a quorum");
     assert!(failure.what.contains("nothing is sold twice"));
 }
 
 #[test]
 fn a_merge_that_adds_is_named() {
-    named(&simulation::<Flawed<ADDS>>(), Mistake::NotIdempotent, (3, "Visit"));
+    named(&flawed(Flaw::Adds), Mistake::NotIdempotent, 3, "Visit");
 }
 
 #[test]
 fn a_merge_that_overwrites_is_named() {
-    named(&simulation::<Flawed<OVERWRITES>>(), Mistake::Merge, (3, "Visit"));
+    named(&flawed(Flaw::Overwrites), Mistake::Merge, 3, "Visit");
 }
 
 /// A state that begins with the time, and a command that cannot be decoded.
@@ -271,14 +285,14 @@ fn a_command_that_cannot_be_decoded_is_named() {
 
 #[test]
 fn a_panic_is_reported_with_its_command() {
-    let failure = named(&simulation::<Flawed<PANICS>>(), Mistake::Panic, (1, "Sell"));
+    let failure = named(&flawed(Flaw::Panics), Mistake::Panic, 1, "Sell");
     assert!(failure.what.contains("Sell") && failure.what.contains("no entry found"));
 }
 
 #[test]
 fn a_broken_invariant_is_reported_with_the_commands_that_break_it() {
     let small = simulation::<Shop>().invariant("3 fit", |it| it.stock.values().sum::<i64>() <= 3);
-    named(&small, Mistake::Invariant, (2, "Deliver"));
+    named(&small, Mistake::Invariant, 2, "Deliver");
 }
 
 #[test]
@@ -287,7 +301,7 @@ fn the_bytes_of_a_fuzzer_pass_the_shop_and_find_a_mistake() {
     let inputs =
         [0, 3, 40, 200, 200, 200].map(|it| Vec::from_iter((0..it).map(|_| rng.draw() as u8)));
     inputs.iter().for_each(|it| simulation::<Shop>().fuzz(it));
-    let panic = std::panic::catch_unwind(|| simulation::<Flawed<SKIPS>>().fuzz(&inputs[5]));
+    let panic = std::panic::catch_unwind(|| flawed(Flaw::Skips).fuzz(&inputs[5]));
     assert!(
         panic.unwrap_err().downcast_ref::<String>().unwrap().contains("left out of the snapshot")
     );

@@ -1,5 +1,4 @@
 //! Whole nodes: over a lifetime, with clients that read by the leader's lease, and with a database.
-#![cfg(feature = "swarm")]
 
 use quorate_sim::__private::few_or_all;
 use quorate_sim::nodes::coverage::ServerMark;

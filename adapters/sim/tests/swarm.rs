@@ -1,8 +1,4 @@
 //! Runs of the simulators, as `quorate sim run` starts them.
-//!
-//! A test that needs only public items belongs here. As a unit test it would have its simulator compiled a second time.
-
-#![cfg(feature = "swarm")]
 
 use quorate_sim::__private::{few_or_all, is_thorough};
 use quorate_sim::swarm::run::{Machine, Plan, run};

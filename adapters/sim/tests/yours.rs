@@ -1,8 +1,6 @@
 //! State machines of a user's own in the simulator: correct ones pass, and of a wrong one the report says what
 //! is wrong.
 
-#![cfg(feature = "swarm")]
-
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::{Position, StateMachine};
 use quorate_sim::__private::few_or_all;

@@ -7,10 +7,11 @@ use quorate_sim::nodes::Kind;
 use quorate_sim::nodes::application::Mistake;
 use serde::{Deserialize, Serialize};
 use std::cell::Cell;
-use std::time::{Duration, Instant};
 
 thread_local! {
     static PLANTED: Cell<Option<Mistake>> = const { Cell::new(None) };
+    /// How many commands both versions have applied.
+    static APPLIED: Cell<u64> = const { Cell::new(0) };
 }
 
 fn has(mistake: Mistake) -> bool {
@@ -37,6 +38,7 @@ impl Application for First {
     type Answer = u32;
 
     fn apply(&mut self, at: Position, command: &FirstCommand) -> u32 {
+        APPLIED.set(APPLIED.get() + 1);
         match *command {
             FirstCommand::Deliver(count) => self.stock = self.stock.saturating_add(count),
             FirstCommand::Sell(count) => self.stock = self.stock.saturating_sub(count),
@@ -86,6 +88,7 @@ impl Application for Second {
     type Answer = u32;
 
     fn apply(&mut self, at: Position, command: &Command) -> u32 {
+        APPLIED.set(APPLIED.get() + 1);
         match *command {
             Command::Deliver(count) => self.stock = self.stock.saturating_add(count),
             Command::Sell(count) => self.stock = self.stock.saturating_sub(count.min(5)),
@@ -166,6 +169,9 @@ fn a_right_upgrade_passes_on_every_kind() {
     assert!(gone_back > 0 && new_commands > 0);
 }
 
+/// The work that a report may take. The simulator needs less than a minute of a processor for it.
+const MOST_APPLIED: u64 = 20_000;
+
 #[test]
 fn each_mistake_of_an_upgrade_is_named_within_a_minute() {
     for (mistake, words) in [
@@ -174,10 +180,10 @@ fn each_mistake_of_an_upgrade_is_named_within_a_minute() {
         (Mistake::FormerState, "visits"),
         (Mistake::Shape, "`State.refunds`"),
     ] {
-        let began = Instant::now();
+        APPLIED.set(0);
         let failure = rehearsal(Some(mistake)).run(0..10).unwrap_err();
-        println!("{failure}\n({:?})", began.elapsed());
+        println!("{failure}\n({} commands applied)", APPLIED.get());
         assert!(failure.mistake == mistake && failure.what.contains(words));
-        assert!(began.elapsed() < Duration::from_secs(60));
+        assert!(APPLIED.get() < MOST_APPLIED, "{}", APPLIED.get());
     }
 }

@@ -1,6 +1,6 @@
 //! The cost of a check, in steps of the model, which are the same on every machine, and in time.
 
-use crate::words::file;
+use super::words::file;
 use quorate::rng::Rng;
 use quorate_sim::history::lines::read;
 use quorate_sim::history::{History, Model, Step, Verdict, check, check_and_count};

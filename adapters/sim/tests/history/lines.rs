@@ -1,6 +1,6 @@
 //! Tests of the file format: what is accepted, and which errors are reported.
 
-use crate::words::{file, json};
+use super::words::{file, json};
 use quorate_sim::history::lines::{one_a_line, read};
 use quorate_sim::history::register::Value;
 

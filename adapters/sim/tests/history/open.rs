@@ -1,6 +1,6 @@
 //! Tests of open and failed operations.
 
-use crate::words::is_linearizable;
+use super::words::is_linearizable;
 
 #[test]
 fn an_open_write_takes_effect_late_or_never() {

@@ -1,6 +1,6 @@
 //! Tests of the order of events in time.
 
-use crate::words::{is_linearizable, parts, verdict};
+use super::words::{is_linearizable, parts, verdict};
 use quorate_sim::history::Verdict;
 use quorate_sim::history::register::Value;
 

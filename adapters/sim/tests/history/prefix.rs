@@ -1,6 +1,6 @@
 //! Tests of the shortest prefix that is not linearizable.
 
-use crate::words::{json, parts, verdict};
+use super::words::{json, parts, verdict};
 use quorate_sim::history::Verdict;
 
 /// The lines of the shortest prefix that is not linearizable, of a history of one key.

@@ -1,6 +1,6 @@
 //! Tests of the effect of operations on values.
 
-use crate::words::is_linearizable;
+use super::words::is_linearizable;
 
 /// Whether a single client can have received these answers.
 fn can_be(history: &[(&str, &str)]) -> bool {

@@ -1,7 +1,5 @@
 //! Tests of the linearizability checker: its verdicts, its file format and its cost.
 
-#![cfg(feature = "swarm")]
-
 mod cost;
 mod lines;
 mod naive;

@@ -1,6 +1,5 @@
 //! Tests that the model checker visits all states, detects violations, and is right to leave time
 //! out.
-#![cfg(feature = "swarm")]
 
 mod counts;
 mod group;
