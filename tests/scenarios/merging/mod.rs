@@ -2,6 +2,7 @@
 
 mod cost;
 mod durable;
+mod forged_shares;
 mod former_deletions;
 mod limits;
 mod log;

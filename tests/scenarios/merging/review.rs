@@ -1,22 +1,20 @@
 //! Faults that a review has found.
 
-use super::world::{ALONE, World, add, delete, encode, name, text, write};
-use quorate::codec::decode_all;
+use super::world::{ALONE, World, add, delete, name, text, write};
 use quorate::crdt::{Actor, Document, Error, Wanted};
 use quorate::data::{Command, Data, Place, Response, Text};
 use quorate::group::Mergeable;
 use quorate::hlc::Stamp;
 use quorate::id::{Index, Slot};
-use quorate::limits::{ACTORS, PART};
+use quorate::limits::ACTORS;
 use quorate::rules::RulesNumber;
-use std::time::Instant;
 
-fn actor(slot: usize, since: usize) -> Actor {
+pub(super) fn actor(slot: usize, since: usize) -> Actor {
     Actor::new(Slot::new(slot as u8), Index::new(since as u64))
 }
 
 /// The place at which a command writes.
-fn place_of(command: &Command) -> Place {
+pub(super) fn place_of(command: &Command) -> Place {
     let mut world = World::new();
     world.commit(command);
     let part = world.log.document().missing(&Wanted::default(), 1).unwrap();
@@ -167,32 +165,4 @@ fn a_whole_document_is_merged_while_the_majority_writes_faster_than_it_is_sent()
     let texts = ["one", "two"].map(|it| world.log.text(name(it)));
     assert_eq!(texts, [None; 2], "after {} merge commands", world.merges);
     assert_eq!(world.log.names(name("a")).count(), 2_100);
-}
-
-/// No honest members put so many shares and resets at one place.
-#[test]
-fn forged_shares_and_resets_do_not_make_a_counter_slow() {
-    let (mut world, place) = (World::new(), encode(&place_of(&add("visits", 1))));
-    let (stamp, of) = (|nth: usize| encode(&Stamp::ZERO.plus(nth as u64)), encode(&actor(3, 0)));
-    let start = Instant::now();
-    for first in [0, PART] {
-        let span = [&of[..], &stamp(first), &stamp(first + PART)].concat();
-        let count = encode(&(PART as u32));
-        let mut bytes = [&encode(&1_u16)[..], &span, &[0; 3], &count].concat();
-        for nth in first + 1..=first + PART {
-            let kind = if first == 0 { vec![3] } else { [&[4][..], &stamp(1), &of].concat() };
-            bytes.extend(
-                [&stamp(nth)[..], &of, &place, &kind, &stamp(nth), &encode(&1_i64)].concat(),
-            );
-        }
-        bytes.extend([0; 4]);
-        assert_eq!(world.commit(&Command::Merge(decode_all(&bytes).unwrap())), Response::Done);
-    }
-    // The merges visit each value a few times, so they measure this machine.
-    let (merging, start) = (start.elapsed(), Instant::now());
-    assert_eq!(world.commit(&add("visits", 1)), Response::Count(PART as i64 + 1));
-    assert_eq!(world.commit(&delete("visits")), Response::Done);
-    world.commit(&Command::SetLimit { bytes: 1 });
-    world.commit(&add("more", 1));
-    assert!(start.elapsed() < 20 * merging, "{:?} after {merging:?}", start.elapsed());
 }
