@@ -1,8 +1,8 @@
 //! A node and a handle in a process without a free file. The test is alone in its process, which has one limit.
 
 use quorate::lease::Table;
-use quorate_kit::sockets::{Nodes, Runtime, State};
-use quorate_kit::{Kind, PATIENCE, Plan};
+use quorate_kit::sockets::{Nodes, State};
+use quorate_kit::{Kind, PATIENCE, Plan, Runtime};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::time::Duration;
 use tokio::time::sleep;

@@ -16,7 +16,7 @@ mod ports;
 pub mod shop;
 mod waiting;
 
-pub use plan::{Kind, Plan, keys};
+pub use plan::{Kind, Plan, Runtime, keys};
 pub use ports::free_addresses;
 pub use waiting::{PATIENCE, await_some, pause};
 

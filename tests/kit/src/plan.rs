@@ -2,6 +2,7 @@
 
 use quorate_host::config::{GroupSetup, NodeSetup};
 use quorate_host::signing::Keys;
+use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -37,6 +38,22 @@ impl Kind {
     /// A group of this kind with so many founders.
     pub const fn founders(self, count: u8) -> Plan {
         Plan::of(self).founders(count)
+    }
+}
+
+/// What a node runs on. It is displayed as the value of `--runtime`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Runtime {
+    Threads,
+    Tokio,
+}
+
+impl fmt::Display for Runtime {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Threads => "std",
+            Self::Tokio => "tokio",
+        })
     }
 }
 

@@ -7,8 +7,8 @@ use crate::without_quorum::anyway;
 use quorate::id::GroupId;
 use quorate::lease::{Command, Name, Response, Table};
 use quorate::time::Span;
-use quorate_kit::processes::{Group, Runtime};
-use quorate_kit::{PATIENCE, await_some};
+use quorate_kit::processes::Group;
+use quorate_kit::{PATIENCE, Runtime, await_some};
 use quorate_std::Client;
 use std::fs;
 

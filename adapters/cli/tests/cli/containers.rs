@@ -3,8 +3,8 @@
 use crate::groups::raft;
 use crate::http::await_ready;
 use crate::program::PROGRAM;
-use quorate_kit::processes::{Group, Process, Ran, Runtime, patiently};
-use quorate_kit::{await_some, free_addresses};
+use quorate_kit::processes::{Group, Process, Ran, patiently};
+use quorate_kit::{Runtime, await_some, free_addresses};
 use std::fs;
 
 /// An ordinary user in the group of the volume.

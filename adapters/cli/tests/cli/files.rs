@@ -3,8 +3,8 @@
 use crate::groups::{GROUP, hello, on_each_runtime, raft};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::Welcome;
-use quorate_kit::processes::{Group, Runtime};
-use quorate_kit::{PATIENCE, await_some};
+use quorate_kit::processes::Group;
+use quorate_kit::{PATIENCE, Runtime, await_some};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::fs;
 use std::io::Write as _;

@@ -4,17 +4,17 @@ use crate::program::PROGRAM;
 use quorate::id::GroupId;
 use quorate_host::wire::frame;
 use quorate_host::wire::protocol::Hello;
-use quorate_kit::processes::{Group, Launch, NodeFile, Runtime};
-use quorate_kit::{Kind, await_some};
+use quorate_kit::processes::{Group, Launch, NodeFile};
+use quorate_kit::{Kind, Runtime, await_some};
 
 /// Makes two tests of each function: one with nodes on threads and one with nodes on tokio.
 macro_rules! on_each_runtime {
     ($($test:ident),* $(,)?) => {
         mod on_std {
-            $(#[test] fn $test() { super::$test(quorate_kit::processes::Runtime::Threads); })*
+            $(#[test] fn $test() { super::$test(quorate_kit::Runtime::Threads); })*
         }
         mod on_tokio {
-            $(#[test] fn $test() { super::$test(quorate_kit::processes::Runtime::Tokio); })*
+            $(#[test] fn $test() { super::$test(quorate_kit::Runtime::Tokio); })*
         }
     };
 }

@@ -2,8 +2,7 @@
 
 use crate::groups::{KEEP, four_with_rules_1, raft};
 use crate::http::{await_ready, get, with_http};
-use quorate_kit::processes::Runtime;
-use quorate_kit::{Kind, await_some};
+use quorate_kit::{Kind, Runtime, await_some};
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;

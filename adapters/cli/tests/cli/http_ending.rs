@@ -2,8 +2,7 @@
 
 use crate::groups::{on_each_runtime, raft};
 use crate::http::with_http;
-use quorate_kit::processes::Runtime;
-use quorate_kit::{PATIENCE, await_some};
+use quorate_kit::{PATIENCE, Runtime, await_some};
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::thread;

@@ -5,8 +5,7 @@ use crate::http::{get, with_http};
 use crate::program::await_success;
 use quorate::lease::Table;
 use quorate_host::service::lease::Query;
-use quorate_kit::processes::Runtime;
-use quorate_kit::{PATIENCE, await_some, free_addresses};
+use quorate_kit::{PATIENCE, Runtime, await_some, free_addresses};
 use quorate_std::client::{Client, Failure};
 use quorate_tokio::Handle;
 

@@ -3,8 +3,8 @@
 use crate::groups::{await_applied, on_each_runtime, raft};
 use crate::program::{await_success, command, quorate};
 use crate::relay::{Way, relay};
-use quorate_kit::processes::{Process, Ran, Runtime, patiently};
-use quorate_kit::{PATIENCE, await_some};
+use quorate_kit::processes::{Process, Ran, patiently};
+use quorate_kit::{PATIENCE, Runtime, await_some};
 use serde_json::{Value, json};
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::Stdio;

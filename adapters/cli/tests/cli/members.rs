@@ -2,8 +2,8 @@
 //! disk.
 
 use crate::groups::{on_each_runtime, raft};
-use quorate_kit::await_some;
-use quorate_kit::processes::{Group, NodeFile, Ran, Runtime, patiently};
+use quorate_kit::processes::{Group, NodeFile, Ran, patiently};
+use quorate_kit::{Runtime, await_some};
 use serde_json::Value;
 use std::fs;
 

@@ -3,8 +3,8 @@
 use crate::groups::{on_each_runtime, raft};
 use quorate::id::GroupId;
 use quorate_host::wire::diagnostics;
-use quorate_kit::processes::{Group, Runtime};
-use quorate_kit::{PATIENCE, await_some};
+use quorate_kit::processes::Group;
+use quorate_kit::{PATIENCE, Runtime, await_some};
 use quorate_std::ask::answer;
 
 on_each_runtime!(the_log_of_one_node_tells_of_a_killed_leader_and_its_return);

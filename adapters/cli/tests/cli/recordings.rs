@@ -2,8 +2,8 @@
 
 use crate::groups::{await_applied, on_each_runtime, raft};
 use crate::program::{command, quorate};
-use quorate_kit::await_some;
-use quorate_kit::processes::{Group, Ran, Runtime};
+use quorate_kit::processes::{Group, Ran};
+use quorate_kit::{Runtime, await_some};
 use std::fs;
 use std::path::Path;
 

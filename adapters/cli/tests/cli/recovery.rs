@@ -2,8 +2,8 @@
 
 use crate::groups::{await_applied, raft};
 use crate::program::await_success;
-use quorate_kit::await_some;
-use quorate_kit::processes::{Group, Runtime};
+use quorate_kit::processes::Group;
+use quorate_kit::{Runtime, await_some};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs;

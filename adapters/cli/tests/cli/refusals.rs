@@ -2,8 +2,8 @@
 
 use crate::groups::{GROUP, hello, on_each_runtime, raft};
 use crate::program::quorate;
-use quorate_kit::PATIENCE;
-use quorate_kit::processes::{Group, Runtime};
+use quorate_kit::processes::Group;
+use quorate_kit::{PATIENCE, Runtime};
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 

@@ -2,8 +2,8 @@
 
 use crate::groups::{on_each_runtime, raft};
 use crate::program::{await_success, quorate};
-use quorate_kit::await_some;
-use quorate_kit::processes::{Runtime, patiently};
+use quorate_kit::processes::patiently;
+use quorate_kit::{Runtime, await_some};
 use serde_json::Value;
 
 on_each_runtime! {

@@ -3,8 +3,8 @@
 use crate::copies::copy;
 use crate::groups::{KEEP, acquire, four_with_rules_1};
 use crate::program::{PROGRAM, quorate};
-use quorate_kit::processes::{Folder, Ran, Runtime};
-use quorate_kit::{Kind, free_addresses};
+use quorate_kit::processes::{Folder, Ran};
+use quorate_kit::{Kind, Runtime, free_addresses};
 use std::fs;
 use std::net::TcpListener;
 

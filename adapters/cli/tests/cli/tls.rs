@@ -1,8 +1,8 @@
 //! Groups whose members and clients show certificates.
 
 use crate::groups::{KEEP, acquire, four_with_rules_1, on_each_runtime, raft};
-use quorate_kit::processes::{Group, Runtime};
-use quorate_kit::{Kind, await_some};
+use quorate_kit::processes::Group;
+use quorate_kit::{Kind, Runtime, await_some};
 
 on_each_runtime!(a_secured_group_serves_those_whose_certificate_allows_it);
 

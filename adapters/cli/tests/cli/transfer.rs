@@ -2,8 +2,8 @@
 
 use crate::groups::{acquire, four_with_rules_1, raft};
 use crate::program::await_success;
-use quorate_kit::processes::{Ran, Runtime};
-use quorate_kit::{Kind, await_some};
+use quorate_kit::processes::Ran;
+use quorate_kit::{Kind, Runtime, await_some};
 
 /// On a busy machine a node may miss an election timeout, so a refusal is tried again.
 fn await_done(transfer: impl Fn() -> Ran) -> String {

@@ -2,8 +2,8 @@
 
 use crate::groups::raft;
 use crate::http::with_http;
-use quorate_kit::processes::{Group, Ran, Runtime};
-use quorate_kit::{PATIENCE, await_some};
+use quorate_kit::processes::{Group, Ran};
+use quorate_kit::{PATIENCE, Runtime, await_some};
 use serde_json::Value;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpStream};

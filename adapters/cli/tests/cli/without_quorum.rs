@@ -3,8 +3,8 @@
 use crate::groups::{await_applied, on_each_runtime, raft};
 use crate::members::await_voters;
 use crate::program::{await_success, command};
-use quorate_kit::await_some;
-use quorate_kit::processes::{Group, Launch, Ran, Runtime};
+use quorate_kit::processes::{Group, Launch, Ran};
+use quorate_kit::{Runtime, await_some};
 use serde_json::Value;
 use std::time::{Duration, Instant};
 use std::{fs, thread};

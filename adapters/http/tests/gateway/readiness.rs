@@ -5,9 +5,9 @@ use quorate_host::__private::{CENSUS, Probe, Target};
 use quorate_host::client::session::KnownGroup;
 use quorate_host::wire::diagnostics::{READY, request_under};
 use quorate_host::wire::protocol::{Ask, Member, ReplyBody, Status};
-use quorate_kit::PATIENCE;
 use quorate_kit::shop::{Command, Shop};
-use quorate_kit::sockets::{Nodes, Runtime};
+use quorate_kit::sockets::Nodes;
+use quorate_kit::{PATIENCE, Runtime};
 use quorate_tokio::{Failure, Group, GroupId, NodeId};
 
 #[tokio::test]

@@ -1,7 +1,8 @@
 //! Requests to a group whose nodes are killed and restarted.
 
 use crate::clients::{connect, handle_of, on_tokio, order, orders, raft};
-use quorate_kit::sockets::{Nodes, Runtime};
+use quorate_kit::Runtime;
+use quorate_kit::sockets::Nodes;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::task::JoinSet;

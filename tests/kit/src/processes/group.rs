@@ -1,7 +1,7 @@
 //! The addresses and the processes of a group's nodes.
 
-use super::{Folder, Launch, NodeFile, Process, Runtime, Signal};
-use crate::{Kind, await_some, free_addresses};
+use super::{Folder, Launch, NodeFile, Process, Signal};
+use crate::{Kind, Runtime, await_some, free_addresses};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;

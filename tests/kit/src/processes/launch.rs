@@ -1,26 +1,9 @@
 //! How the nodes of a plan become processes.
 
 use super::{Folder, Group, NodeFile, Program};
-use crate::{Kind, Plan, await_some};
+use crate::{Kind, Plan, Runtime, await_some};
 use serde_json::Value;
-use std::fmt;
 use std::sync::Arc;
-
-/// What a node runs on. It is displayed as the value of `--runtime`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Runtime {
-    Threads,
-    Tokio,
-}
-
-impl fmt::Display for Runtime {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Threads => "std",
-            Self::Tokio => "tokio",
-        })
-    }
-}
 
 type Edit = Arc<dyn Fn(&mut NodeFile) + Send + Sync>;
 

@@ -21,6 +21,6 @@ pub use commands::patiently;
 pub use file::{NodeFile, Table};
 pub use folder::Folder;
 pub use group::Group;
-pub use launch::{Launch, Runtime};
+pub use launch::Launch;
 pub use process::{Process, Signal, signal};
 pub use program::{Program, Ran};

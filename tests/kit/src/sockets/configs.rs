@@ -47,17 +47,12 @@ impl Nodes {
 
     fn reserve(&self, port: Port) -> String {
         let mut ports = self.ports.lock().unwrap();
-        ports
-            .entry(port)
-            .or_insert_with(|| free_addresses(1)[0].to_string())
-            .clone()
+        ports.entry(port).or_insert_with(|| free_addresses(1)[0].to_string()).clone()
     }
 
     /// The addresses of the founders.
     pub fn addresses(&self) -> Vec<String> {
-        (1..=self.plan.founders)
-            .map(|id| self.address(id))
-            .collect()
+        (1..=self.plan.founders).map(|id| self.address(id)).collect()
     }
 
     /// The data folder of a node.
@@ -82,15 +77,12 @@ impl Nodes {
 
     /// The certificate of a client, if the group has TLS.
     pub fn identity(&self, role: Role) -> Option<Identity> {
-        self.authority
-            .as_ref()
-            .map(|authority| authority.client(role).unwrap())
+        self.authority.as_ref().map(|authority| authority.client(role).unwrap())
     }
 
     /// The group of the founders.
     pub fn setup(&self) -> GroupSetup {
-        self.plan
-            .group(&|id| self.address(id), &|id| self.council_address(id))
+        self.plan.group(&|id| self.address(id), &|id| self.council_address(id))
     }
 
     /// A node of this `group`, with its folder, its keys and its certificate.
@@ -110,9 +102,7 @@ impl Nodes {
             self.node(&self.setup(), id)
         } else if self.plan.kind.is_hybrid() {
             let council = self.council_address(id);
-            let group = self
-                .setup()
-                .signing_member(id.into(), address, council, keys(id).public());
+            let group = self.setup().signing_member(id.into(), address, council, keys(id).public());
             self.node(&group, id)
         } else {
             let without_members = self.plan.clone().founders(0);
@@ -124,26 +114,20 @@ impl Nodes {
 
     #[track_caller]
     pub fn raft_config(&self, id: u8) -> Config {
-        let ServerConfig::Raft(config, _) = self.config(id) else {
-            panic!("it is another kind")
-        };
+        let ServerConfig::Raft(config, _) = self.config(id) else { panic!("it is another kind") };
         config
     }
 
     #[track_caller]
     pub fn cluster_config(&self, id: u8) -> cluster::Config {
-        let ServerConfig::Cluster(config) = self.config(id) else {
-            panic!("it is another kind")
-        };
+        let ServerConfig::Cluster(config) = self.config(id) else { panic!("it is another kind") };
         config
     }
 
     /// This configuration has no keys, so the method also writes the key file that a node then reads.
     #[track_caller]
     pub fn hybrid_config(&self, id: u8) -> hybrid::Config {
-        let ServerConfig::Hybrid(config, _) = self.config(id) else {
-            panic!("it is another kind")
-        };
+        let ServerConfig::Hybrid(config, _) = self.config(id) else { panic!("it is another kind") };
         write_key(&config.council.data, id);
         *config
     }

@@ -7,10 +7,10 @@ mod running;
 mod states;
 
 pub use configs::{CLERK, clerk, operator, with_clerk};
-pub use running::{OnTokio, Running, Runtime};
+pub use running::{OnTokio, Running};
 pub use states::{State, shop};
 
-use crate::{Plan, await_some};
+use crate::{Plan, Runtime, await_some};
 use quorate_host::config::ServerConfig;
 use quorate_host::group::Stopped;
 use quorate_host::service::Service;
@@ -65,11 +65,7 @@ impl Nodes {
 
     #[must_use]
     pub fn with_tls(mut self) -> Self {
-        let group = if self.plan.kind.has_many() {
-            0
-        } else {
-            self.group().number()
-        };
+        let group = if self.plan.kind.has_many() { 0 } else { self.group().number() };
         self.authority = Some(Authority::generate(group).unwrap());
         self
     }
@@ -114,9 +110,7 @@ impl Nodes {
     /// Starts a node that is no founder. It asks the node `through` for its place in the group.
     #[track_caller]
     pub fn join(&mut self, id: u8, through: u8) {
-        let node = self
-            .state
-            .join(self.runtime, self.config(id), self.address(through));
+        let node = self.state.join(self.runtime, self.config(id), self.address(through));
         self.adopt_boxed(id, node.unwrap());
     }
 
@@ -128,10 +122,7 @@ impl Nodes {
 
     #[track_caller]
     fn adopt_boxed(&mut self, id: u8, node: Box<dyn Running>) {
-        assert!(
-            self.running.insert(id, node).is_none(),
-            "node {id} runs already"
-        );
+        assert!(self.running.insert(id, node).is_none(), "node {id} runs already");
     }
 
     pub fn runs(&self, id: u8) -> bool {
@@ -183,21 +174,14 @@ impl Nodes {
     #[track_caller]
     pub fn on_tokio<S: Service>(&self, id: u8) -> &quorate_tokio::Node<S> {
         let node: &dyn Any = &*self.running[&id];
-        &node
-            .downcast_ref::<OnTokio<S>>()
-            .expect("the node holds this state on tokio")
-            .node
+        &node.downcast_ref::<OnTokio<S>>().expect("the node holds this state on tokio").node
     }
 
     /// The statuses of the running nodes that answer. A council has none.
     fn statuses(&self) -> Vec<Status> {
         let asker = Asker::new(self.identity(Role::Read));
         let group = self.group();
-        let status = |id: &u8| {
-            asker
-                .status(&self.address(*id), group, Duration::from_secs(5))
-                .ok()
-        };
+        let status = |id: &u8| asker.status(&self.address(*id), group, Duration::from_secs(5)).ok();
         self.running.keys().filter_map(status).collect()
     }
 
@@ -205,13 +189,8 @@ impl Nodes {
     #[track_caller]
     pub fn leader(&self) -> u8 {
         await_some("a leader", || {
-            let leaders = self
-                .statuses()
-                .into_iter()
-                .filter(|status| status.role == "leader");
-            leaders
-                .max_by_key(|status| status.term)
-                .map(|status| status.node as u8)
+            let leaders = self.statuses().into_iter().filter(|status| status.role == "leader");
+            leaders.max_by_key(|status| status.term).map(|status| status.node as u8)
         })
     }
 

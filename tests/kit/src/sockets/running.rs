@@ -9,12 +9,6 @@ use std::any::Any;
 use std::pin::Pin;
 use std::sync::mpsc;
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Runtime {
-    Threads,
-    Tokio,
-}
-
 /// Each method returns when the node's ports and its data folder are free.
 pub trait Running: Any + Send + Sync {
     fn stop(self: Box<Self>) -> Result<(), Stopped>;
@@ -92,17 +86,13 @@ struct OwnRuntime(Option<tokio::runtime::Runtime>);
 impl OwnRuntime {
     fn new() -> Self {
         let mut builder = tokio::runtime::Builder::new_multi_thread();
-        Self(Some(
-            builder.worker_threads(1).enable_all().build().unwrap(),
-        ))
+        Self(Some(builder.worker_threads(1).enable_all().build().unwrap()))
     }
 
     fn finish<T: Send + 'static>(&self, work: impl Future<Output = T> + Send + 'static) -> T {
         let (done, outcome) = mpsc::channel();
         self.spawn(Box::pin(async move { drop(done.send(work.await)) }));
-        outcome
-            .recv_timeout(PATIENCE)
-            .expect("the node starts or ends")
+        outcome.recv_timeout(PATIENCE).expect("the node starts or ends")
     }
 
     /// The task is boxed, so that tokio's code for tasks is compiled once.

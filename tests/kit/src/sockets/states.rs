@@ -1,6 +1,7 @@
 //! What the nodes hold. A test that builds a node of one of these states and kinds reuses the code that the kit has compiled.
 
-use super::{OnTokio, Running, Runtime};
+use super::{OnTokio, Running};
+use crate::Runtime;
 use crate::shop::{Hook, Shop, Store};
 use quorate::lease::{Custody, Table};
 use quorate_host::config::ServerConfig;
@@ -115,16 +116,12 @@ fn leases(config: ServerConfig) -> Builder<Table> {
 }
 
 fn data(config: ServerConfig) -> Builder<Beside<Table>> {
-    let ServerConfig::Raft(config, settings) = config else {
-        panic!("it needs a Raft node")
-    };
+    let ServerConfig::Raft(config, settings) = config else { panic!("it needs a Raft node") };
     Builder::raft(config, settings, Beside::new(lease::table())).mergeable()
 }
 
 fn custody(config: ServerConfig) -> Builder<Beside<Custody>> {
-    let ServerConfig::Hybrid(config, settings) = config else {
-        panic!("it needs a hybrid node")
-    };
+    let ServerConfig::Hybrid(config, settings) = config else { panic!("it needs a hybrid node") };
     let state = Beside::new(lease::custody(config.holders.iter().copied()).unwrap());
     Builder::hybrid(*config, settings, state)
 }

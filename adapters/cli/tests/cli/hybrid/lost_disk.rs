@@ -3,8 +3,8 @@
 use super::hybrid;
 use crate::copies::{copy, put_back};
 use crate::groups::{KEEP, await_entries, await_failure, on_each_runtime};
-use quorate_kit::await_some;
-use quorate_kit::processes::{Group, Runtime};
+use quorate_kit::processes::Group;
+use quorate_kit::{Runtime, await_some};
 use std::fs;
 
 on_each_runtime!(a_node_that_has_voted_in_pbft_ends, a_node_that_has_only_taken_part_in_raft_ends);

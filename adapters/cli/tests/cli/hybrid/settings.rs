@@ -9,8 +9,8 @@ use quorate_host::config;
 use quorate_host::config::settings::{self, Settings};
 use quorate_host::service::data::Beside;
 use quorate_host::service::lease;
-use quorate_kit::await_some;
-use quorate_kit::processes::{Group, Launch, NodeFile, Runtime, patiently};
+use quorate_kit::processes::{Group, Launch, NodeFile, patiently};
+use quorate_kit::{Runtime, await_some};
 use std::fs;
 
 on_each_runtime!(a_plain_group_says_that_the_threshold_has_no_effect);
