@@ -50,10 +50,10 @@ tested node how_much_a_liar
 
 # These figures are counts, so they may share the processors.
 run cargo bench -q -p quorate-bench --features quiet -- growth >"$home/growth" &
-tested application delays
+tested simulator delays
 tested server an_idle_node
 tested sizes sizes
-run cargo test -q -p quorate --test sizes --no-default-features --features heapless -- --nocapture
+run cargo test -q -p quorate-tests --test sizes --no-default-features --features heapless -- --nocapture
 run adapters/firmware/run $quorate
 wait
 cat "$home/growth"

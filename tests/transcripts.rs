@@ -12,8 +12,7 @@ type Group = Cluster<Raft>;
 
 fn check(name: &str, mut c: Group, story: impl FnOnce(&mut Group)) {
     story(&mut c);
-    let file =
-        PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("transcripts/{name}.txt"));
+    let file = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("transcripts/{name}.txt"));
     if env::var_os("QUORATE_BLESS").is_some() {
         fs::write(&file, c.story()).expect("the transcript can be written");
     }

@@ -47,7 +47,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
 }
 
 fn folder_of(adapter: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(adapter)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(adapter)
 }
 
 fn sources(adapter: &str) -> Vec<Source> {

@@ -164,7 +164,7 @@ const WRITTEN: u64 = 1_797_778_440_000_000;
 /// Copies a data folder that the program of commit 064d482 has written and that `kill -9` left. The log is
 /// stored without the zeros at its end.
 fn of_format_2(which: &str, data: &Path) {
-    let from = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/format2").join(which);
+    let from = Path::new(env!("CARGO_MANIFEST_DIR")).join("format2").join(which);
     for sub in ["log", "snapshots"] {
         fs::create_dir_all(data.join(sub)).unwrap();
     }

@@ -1,5 +1,4 @@
 //! The server through its public API, without sockets, threads or sleeps.
-#![cfg(feature = "node")]
 
 mod any_input;
 mod application;

@@ -113,8 +113,9 @@ impl Workshop {
     /// # Errors
     /// The compiler's first complaint.
     pub(super) fn fails(&self, tests: &str) -> Result<bool, String> {
-        let run =
-            |last| self.cargo("test", &["-p", "quorate-host", "--lib", "--test", "server", last]);
+        let targets =
+            ["-p", "quorate-host", "-p", "quorate-host-tests", "--lib", "--test", "server"];
+        let run = |last| self.cargo("test", &[&targets[..], &[last]].concat());
         run("--no-run").map(|()| run(tests).is_err())
     }
 
