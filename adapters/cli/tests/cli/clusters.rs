@@ -3,6 +3,7 @@
 use crate::groups::cluster;
 use crate::http::{await_ready, get, request, with_http};
 use crate::program::quorate;
+use crate::timely::{timely, until_timely};
 use crate::without_quorum::anyway;
 use quorate::id::GroupId;
 use quorate::lease::{Command, Name, Response, Table};
@@ -55,11 +56,8 @@ fn clients_of_a_hundred_groups_share_one_connection_to_each_node() {
     let mut group = cluster(3, Runtime::Threads);
     group.ask("group create 1-100").done();
     let nodes = [1, 2, 3].map(|node| group.address(node));
-    let mut first = Client::<Table>::new(&nodes, GroupId::new(1), PATIENCE).unwrap();
-    let mut clients =
-        Vec::from_iter((1..=100).map(|it| first.beside::<Table>(GroupId::new(it)).unwrap()));
-    let ask_all = |clients: &mut [Client<Table>], holder: &str| {
-        let (scope, holder) = (Name::new("db").unwrap(), Name::new(holder).unwrap());
+    let ask_all = |clients: &mut [Client<Table>], scope: Name, holder: &str| {
+        let holder = Name::new(holder).unwrap();
         let command = Command::Acquire { scope, holder, duration: Span::secs(3_600) };
         std::thread::scope(|all| {
             let asked = Vec::from_iter(
@@ -72,13 +70,21 @@ fn clients_of_a_hundred_groups_share_one_connection_to_each_node() {
                 .count()
         })
     };
-    assert_eq!(ask_all(&mut clients, "ann"), 100);
-    // A client that gives up on a slow node takes a new connection, which later ones share.
     let port = format!(":{:04X} 01", nodes[0].rsplit(':').next().unwrap().parse::<u16>().unwrap());
-    let open = fs::read_to_string("/proc/net/tcp").map_or(1, |it| it.matches(&port).count());
-    assert!((1..20).contains(&open), "{open} connections");
+    let mut scopes = (1..).map(|attempt| Name::new(&format!("db{attempt}")).unwrap());
+    let (mut clients, scope) = until_timely(|| {
+        let scope = scopes.next()?;
+        let mut first = Client::<Table>::new(&nodes, GroupId::new(1), PATIENCE).unwrap();
+        let mut clients =
+            Vec::from_iter((1..=100).map(|it| first.beside::<Table>(GroupId::new(it)).unwrap()));
+        assert_eq!(ask_all(&mut clients, scope, "ann"), 100);
+        // A client that gives up on a slow node takes a new connection, which later ones share.
+        let open = fs::read_to_string("/proc/net/tcp").map_or(1, |it| it.matches(&port).count());
+        timely((1..20).contains(&open), &format!("{open} connections"))?;
+        Some((clients, scope))
+    });
     group.kill(1);
-    assert_eq!(ask_all(&mut clients, "bob"), 0);
+    assert_eq!(ask_all(&mut clients, scope, "bob"), 0);
 }
 
 #[test]

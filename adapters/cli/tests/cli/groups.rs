@@ -23,17 +23,22 @@ pub(crate) use on_each_runtime;
 pub(crate) const GROUP: GroupId = GroupId::new(1);
 
 /// A group of so many founders. Where members are hybrid, the client 1 speaks for the holder `ann`.
-pub(crate) fn launch(kind: Kind, founders: u8) -> Launch {
+pub(crate) fn launch_with_defaults(kind: Kind, founders: u8) -> Launch {
     Launch::new(PROGRAM, kind.founders(founders)).edit(move |file| {
         if kind.is_hybrid() {
             file.table("client").set("holder", "ann");
-            slow_down_council(file);
         }
     })
 }
 
-/// Members repeat their signed messages ten times in a request timeout. With the default, hybrid nodes on a busy machine check these
-/// signatures more slowly than they arrive, and no view begins.
+/// The same, and hybrid nodes get [a longer request timeout](slow_down_council).
+pub(crate) fn launch(kind: Kind, founders: u8) -> Launch {
+    let launch = launch_with_defaults(kind, founders);
+    if kind.is_hybrid() { launch.edit(slow_down_council) } else { launch }
+}
+
+/// Members repeat their signed messages ten times in a request timeout. With the default of 1 s, hybrid nodes on a busy machine check
+/// these signatures more slowly than they arrive, and no view begins. With 5 s a fifth as many arrive. `kinds.rs` tests the default.
 pub(crate) fn slow_down_council(file: &mut NodeFile) {
     file.settings().set("request_timeout_ms", 5_000);
 }

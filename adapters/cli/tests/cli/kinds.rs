@@ -1,12 +1,12 @@
-//! Every kind of group runs on both runtimes at once, and goes on while its leader is paused.
+//! Every kind of group runs with its default timeouts on both runtimes at once, and goes on while its leader is paused.
 
-use crate::groups::{acquire, launch};
+use crate::groups::{acquire, launch_with_defaults};
 use quorate_kit::{Kind, Plan};
 
 #[test]
 fn every_kind_of_group_grants_a_lease_while_its_leader_is_paused() {
     for kind in Kind::ALL {
-        let both = launch(kind, Plan::of(kind).founders).on_both();
+        let both = launch_with_defaults(kind, Plan::of(kind).founders).on_both();
         // TLS takes much processor time, and other tests give it to the kinds with one group.
         let mut group = if kind.has_many() { both.secured() } else { both }.start();
         acquire(&group, 0);

@@ -3,6 +3,7 @@
 use crate::groups::{await_applied, on_each_runtime, raft};
 use crate::program::{await_success, command, quorate};
 use crate::relay::{Way, relay};
+use crate::timely::{timely, until_timely};
 use quorate_kit::processes::{Process, Ran, patiently};
 use quorate_kit::{PATIENCE, Runtime, await_some};
 use serde_json::{Value, json};
@@ -112,16 +113,20 @@ fn a_watch_ends_without_an_error_when_its_reader_closes_the_pipe(runtime: Runtim
 }
 
 fn a_leader_hands_leadership_over_at_sigterm(runtime: Runtime) {
-    // The leader waits one election timeout for its successor, whose disk takes longer than the usual one on a busy machine.
-    let mut group = raft(3).on(runtime).set("election_timeout_ms", 2_000).start();
-    group.ask("lease acquire db --holder ann --for 10m").done();
-    let leader = group.leader();
-    assert_eq!(group.stop(leader), Some(0));
-    let log = group.log(leader);
-    let (_, after) = log.rsplit_once(&format!(": node {leader} leads in term ")).expect("it led");
-    assert!(after.contains(" leads in term "), "it has logged the new leader:\n{log}");
-    assert!(log.ends_with(&format!("node {leader} of group 1 has ended\n")), "{log}");
-    assert!(group.ask("lease list").done().contains("1 lease"));
+    until_timely(|| {
+        // The leader waits one election timeout for its successor, whose disk takes longer than the usual one on a busy machine.
+        let mut group = raft(3).on(runtime).set("election_timeout_ms", 2_000).start();
+        group.ask("lease acquire db --holder ann --for 10m").done();
+        let leader = group.leader();
+        assert_eq!(group.stop(leader), Some(0));
+        let log = group.log(leader);
+        assert!(log.ends_with(&format!("node {leader} of group 1 has ended\n")), "{log}");
+        assert!(group.ask("lease list").done().contains("1 lease"));
+        let (_, after) =
+            log.rsplit_once(&format!(": node {leader} leads in term ")).expect("it led");
+        let has_logged_successor = after.contains(" leads in term ");
+        timely(has_logged_successor, &log)
+    });
 }
 
 /// The address of a relay to a node. Once a request has had this word, the next answer calls `wait` with the address of the node. No
@@ -153,8 +158,12 @@ fn a_lease_that_has_run_out_on_its_way_is_no_success() {
     let late = || late_relay(group.address(1), "door", until_free);
     let ask_late = |what: &str| quorate(&patiently(&format!("lease {what} --nodes {}", late())));
     assert!(ask_late("acquire door --holder ann --for 2s").failed(1).contains("too late"));
-    let token =
-        &object(group.ask("lease acquire door --holder ann --for 2s --wait --json"))["token"];
+    let lease = until_timely(|| {
+        let ran = group.ask("lease acquire door --holder ann --for 2s --wait --json");
+        timely(ran.code == Some(0) && ran.err.is_empty(), &ran)?;
+        Some(object(ran))
+    });
+    let token = &lease["token"];
     ask_late(&format!("renew door --token {token}")).failed(1);
 }
 

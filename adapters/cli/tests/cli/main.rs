@@ -45,6 +45,7 @@ mod sick_groups;
 mod simulations;
 mod status;
 mod supervised;
+mod timely;
 mod tls;
 mod top;
 mod transfer;

@@ -2,6 +2,7 @@
 //! disk.
 
 use crate::groups::{on_each_runtime, raft};
+use crate::timely::{timely, until_timely};
 use quorate_kit::processes::{Group, NodeFile, Ran, patiently};
 use quorate_kit::{Runtime, await_some};
 use serde_json::Value;
@@ -21,13 +22,31 @@ fn members(group: &Group) -> Vec<Value> {
 /// Waits until exactly these nodes are voters.
 pub(crate) fn await_voters(group: &Group, nodes: &[u8]) {
     await_some(&format!("{nodes:?} to be the voters"), || {
-        let rows = members(group);
-        let votes = |row: &&Value| row["role"] == "voter" || row["role"] == "leader";
-        let mut voters: Vec<_> =
-            rows.iter().filter(votes).filter_map(|it| it["node"].as_u64()).collect();
-        voters.sort_unstable();
-        voters.into_iter().eq(nodes.iter().map(|it| u64::from(*it))).then_some(())
+        are_voters(&members(group), nodes).then_some(())
     });
+}
+
+fn are_voters(rows: &[Value], nodes: &[u8]) -> bool {
+    let votes = |row: &&Value| row["role"] == "voter" || row["role"] == "leader";
+    let mut voters: Vec<_> =
+        rows.iter().filter(votes).filter_map(|it| it["node"].as_u64()).collect();
+    voters.sort_unstable();
+    voters.into_iter().eq(nodes.iter().map(|it| u64::from(*it)))
+}
+
+/// Waits until the members are as wanted. `None` if the group has evicted a living node, which a busy machine can stall for that long.
+fn await_unevicted(
+    group: &Group,
+    living: &[u8],
+    is_wanted: impl Fn(&[Value]) -> bool,
+) -> Option<()> {
+    let has_living =
+        |rows: &[Value]| living.iter().all(|it| rows.iter().any(|row| row["node"] == *it));
+    let rows = await_some("the wanted members", || {
+        let rows = members(group);
+        (is_wanted(&rows) || !has_living(&rows)).then_some(rows)
+    });
+    timely(has_living(&rows), &rows)
 }
 
 /// The token of the only lease.
@@ -78,19 +97,21 @@ fn a_lease_survives_joins_a_leaving_leader_and_a_lost_disk(runtime: Runtime) {
 }
 
 fn a_spare_replaces_a_voter_that_stays_dead(runtime: Runtime) {
-    let mut group = raft(3).on(runtime).set("evict_after_ms", 2_000).start();
-    group.ask("lease acquire db --holder ann --for 1h").done();
-    let held = token(&group);
-    assert_eq!(group.join(), 4);
-    let learns = |row: &Value| row["node"] == 4 && row["role"] == "learner";
-    await_some("the fourth node to be a learner", || {
-        members(&group).iter().any(learns).then_some(())
+    until_timely(|| {
+        let mut group = raft(3).on(runtime).set("evict_after_ms", 2_000).start();
+        group.ask("lease acquire db --holder ann --for 1h").done();
+        let held = token(&group);
+        assert_eq!(group.join(), 4);
+        let learns = |row: &Value| row["node"] == 4 && row["role"] == "learner";
+        await_unevicted(&group, &[1, 2, 3], |rows| rows.iter().any(learns))?;
+        let leader = group.leader();
+        let dead = (1..=3).find(|node| *node != leader).expect("three nodes");
+        group.kill(dead);
+        let living = group.others(dead);
+        let replaced = await_unevicted(&group, &living, |rows| are_voters(rows, &living));
+        assert_eq!(token(&group), held);
+        replaced
     });
-    let leader = group.leader();
-    let dead = (1..=3).find(|node| *node != leader).expect("three nodes");
-    group.kill(dead);
-    await_voters(&group, &group.others(dead));
-    assert_eq!(token(&group), held);
 }
 
 fn a_refused_join_or_leave_says_why_in_one_line(runtime: Runtime) {

@@ -33,21 +33,25 @@ fn the_log_of_one_node_tells_of_a_killed_leader_and_its_return(runtime: Runtime)
         (figure(&group, leader, &format!("lag_node_{reader}"))? == 0).then_some((leader, reader))
     });
     group.kill(killed);
-    // A busy machine may have caused earlier elections, so only the lines since the last one of this leader count.
+    // A busy machine may have caused earlier elections, so only the lines since the last one of this leader count. The node may win
+    // another election after its return, so the first line is chosen while the node is dead.
     let leads = format!(": node {killed} leads in term ");
+    let address = group.address(killed);
+    let lost = format!("the connection to node {killed} at {address} is lost: ");
+    let since = await_some(&lost, || {
+        let log = group.log(reader);
+        let lines: Vec<_> = log.lines().collect();
+        let since = lines.iter().rposition(|line| line.contains(&leads))?;
+        lines[since..].iter().any(|line| line.contains(&lost)).then_some(since)
+    });
     let find = |group: &Group, what: &[String]| {
         await_some(&what.join(" … "), || {
             let log = group.log(reader);
             let whole = log.rsplit_once('\n')?.0;
-            let lines: Vec<_> = whole.lines().map(text_of).collect();
-            let since = lines.iter().rposition(|line| line.contains(&leads))?;
-            let mut lines = lines[since..].iter().copied();
+            let mut lines = whole.lines().map(text_of).skip(since);
             lines.find(|line| what.iter().all(|it| line.contains(it))).map(str::to_owned)
         })
     };
-    let address = group.address(killed);
-    let lost = format!("the connection to node {killed} at {address} is lost: ");
-    find(&group, &[lost]);
 
     let before = find(&group, &[format!(": node {killed}, the leader of term ")]);
     assert!(before.contains(", is silent for "), "{before}");

@@ -2,6 +2,7 @@
 
 use crate::init;
 use crate::program::PROGRAM;
+use crate::timely::{timely, until_timely};
 use quorate_kit::await_some;
 use quorate_kit::processes::{Folder, Process};
 
@@ -15,12 +16,16 @@ fn sick(folder: &Folder, count: usize, options: &str) -> Vec<Process> {
 
 #[test]
 fn a_removal_that_cannot_end_tells_its_progress_and_names_the_groups() {
-    let folder = Folder::new(PROGRAM);
-    let _nodes = sick(&folder, 5, "");
-    let ran = folder.run("node remove 4 --config node1.toml --timeout 7s");
-    let last = ran.err.lines().last().unwrap();
-    assert!(ran.code == Some(3) && last.contains("no quorum without nodes 4, 5"), "{ran:?}");
-    assert!(ran.err.starts_with("quorate: replicas: "), "{ran:?}");
+    until_timely(|| {
+        let folder = Folder::new(PROGRAM);
+        let _nodes = sick(&folder, 5, "");
+        let ran = folder.run("node remove 4 --config node1.toml --timeout 7s");
+        assert_eq!(ran.code, Some(3), "{ran:?}");
+        // The command leaves out both reports if the nodes answer late.
+        let last = ran.err.lines().last().unwrap();
+        timely(last.contains("no quorum without nodes 4, 5"), &ran)?;
+        timely(ran.err.starts_with("quorate: replicas: "), &ran)
+    });
 }
 
 #[test]

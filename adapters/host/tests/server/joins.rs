@@ -3,6 +3,9 @@
 use quorate::id::{Incarnation, NodeId};
 use quorate::membership::roster::MemberId;
 use quorate_host::client::admin::Next;
+use quorate_host::client::join::Joining;
+use quorate_host::disk::folder::Identity;
+use quorate_host::storage::platform::Platform as _;
 use quorate_host::wire::address_book::address_of;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
@@ -39,7 +42,10 @@ fn reply(end: &End) -> Option<ReplyBody<(), ()>> {
 /// Lets node 4 join, which knows one node. Returns the nodes that it has asked.
 fn join(world: &mut World, known: u8) -> Vec<u8> {
     let computer = Computer::new(4);
-    let joining = computer.joining(&world.config(4).into_raft());
+    let config = world.config(4).into_raft();
+    let folder = computer.data_folder(&config.node.data, Identity { group: 1, node: 4 }).unwrap();
+    let joining = Joining::open_on(&config, folder, |_| unreachable!("a first join opens no log"));
+    let joining = joining.unwrap().expect("the node is no member");
     let mut request = joining.request(&[format!("127.0.0.1:700{known}")], Duration::from_secs(5));
     let (began, mut asked) = (world.millis(), Vec::new());
     let answer = loop {
