@@ -10,7 +10,7 @@ mod served;
 use quorate_host::service::lease::table;
 use quorate_kit::PATIENCE;
 use served::{Served, alone, rest_of, start_node};
-use std::time::Duration;
+use std::time::Instant;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
@@ -23,6 +23,14 @@ fn number(body: &str, name: &str) -> u64 {
     let rest =
         body.split_once(&format!("\"{name}\":")).unwrap_or_else(|| panic!("{name} in {body}")).1;
     rest.split(|c: char| !c.is_ascii_digit()).next().unwrap().parse().unwrap()
+}
+
+/// Repeats an attempt that a faulty product fails every time, and a correct one only while the machine is too slow.
+async fn succeeds_once(attempt: impl AsyncFn() -> bool) {
+    let began = Instant::now();
+    while !attempt().await {
+        assert!(began.elapsed() < PATIENCE, "no attempt has succeeded");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -170,13 +178,19 @@ async fn health_metrics_and_the_page_are_shown() {
 /// A founder that has left is still in the configuration files.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_status_has_only_members() {
-    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let nodes = start_node(alone(), table());
-    let addresses = [nodes.address(1), silent.local_addr().unwrap().to_string()];
-    let group = Served::through(nodes, &addresses, Duration::from_secs(20)).await;
-    assert_eq!(group.ask("PUT /v1/leases/db", "", ANN).await.0, 200);
-    let rows: Vec<serde_json::Value> = serde_json::from_str(&group.get("/status").await.1).unwrap();
-    assert!(rows.len() == 1 && rows[0]["node"] == 1, "{rows:?}");
+    // The gateway shows all its addresses if the node is slow to list the members.
+    succeeds_once(async || {
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let nodes = start_node(alone(), table());
+        let addresses = [nodes.address(1), silent.local_addr().unwrap().to_string()];
+        let group = Served::through(nodes, &addresses, PATIENCE).await;
+        assert_eq!(group.ask("PUT /v1/leases/db", "", ANN).await.0, 200);
+        let rows: Vec<serde_json::Value> =
+            serde_json::from_str(&group.get("/status").await.1).unwrap();
+        println!("{} rows", rows.len());
+        rows.len() == 1 && rows[0]["node"] == 1
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

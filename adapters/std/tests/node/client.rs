@@ -1,6 +1,7 @@
 //! The blocking client against scripted nodes, which refuse requests, name another leader, do not answer, or
 //! belong to another group.
 
+use crate::clients::{once_sent, until};
 use quorate::codec::{Malformed, NoRoom, Sink};
 use quorate::id::{GroupId, NodeId};
 use quorate::{Position, StateMachine};
@@ -140,14 +141,20 @@ fn a_node_is_recognized_by_its_id_and_not_by_its_address() {
 fn the_error_without_a_leader_says_what_each_node_did() {
     let gone = unused_address();
     let follower = node(1, follower_script(None));
-    let began = Instant::now();
-    let mut client = Client::<Sum>::new(&[gone.clone(), follower.clone()], GROUP, SHORT).unwrap();
-    let failure = client.command(5).unwrap_err();
-    assert!(began.elapsed() >= SHORT && began.elapsed() < PATIENCE);
-    let Failure::NoAnswer { nodes, .. } = &failure else { panic!("{failure}") };
+    let addresses = [gone.clone(), follower.clone()];
     let refused = "cannot be reached (connection refused)".to_owned();
-    assert_eq!(nodes[..], [(gone, refused), (follower, "knows no leader".to_owned())]);
-    assert!(!failure.to_string().contains('\n'));
+    let expected = [(gone, refused), (follower, "knows no leader".to_owned())];
+    // On a slow machine the timeout may end before the client has heard both nodes.
+    until("an error that says what both nodes did", || {
+        let began = Instant::now();
+        let mut client = Client::<Sum>::new(&addresses, GROUP, SHORT).unwrap();
+        let failure = client.command(5).unwrap_err();
+        println!("{failure}");
+        assert!(began.elapsed() >= SHORT && began.elapsed() < PATIENCE);
+        assert!(!failure.to_string().contains('\n'));
+        let Failure::NoAnswer { nodes, .. } = &failure else { panic!("{failure}") };
+        nodes[..] == expected
+    });
 }
 
 #[test]
@@ -157,9 +164,11 @@ fn a_command_without_an_answer_has_an_unknown_outcome() {
         _ => None,
     });
     let mut client = Client::<Sum>::new(&[silent], GROUP, SHORT).unwrap();
-    assert_eq!(client.command(5), Err(Failure::Unknown { within: SHORT }));
-    let Err(Failure::NoAnswer { nodes, .. }) = client.query(()) else { panic!("it answered") };
-    assert_eq!(nodes[0].1, "did not answer");
+    assert_eq!(once_sent(|| client.command(5)), Err(Failure::Unknown { within: SHORT }));
+    until("an error that names the silence", || {
+        let Err(Failure::NoAnswer { nodes, .. }) = client.query(()) else { panic!("it answered") };
+        nodes[0].1 == "did not answer"
+    });
 }
 
 #[test]

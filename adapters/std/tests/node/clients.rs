@@ -88,3 +88,12 @@ pub(crate) fn is_watched<A: Application<Command = Command>>(
     group.propose(command).unwrap();
     assert!(applied.next().unwrap().unwrap() > before);
 }
+
+/// Repeats a request while its timeout ends before a node has it, which a slow machine can cause.
+#[track_caller]
+pub(crate) fn once_sent<T>(mut ask: impl FnMut() -> Result<T, Failure>) -> Result<T, Failure> {
+    await_some("a request that reaches a node", || match ask() {
+        Err(Failure::NoAnswer { .. }) => None,
+        outcome => Some(outcome),
+    })
+}

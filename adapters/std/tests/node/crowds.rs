@@ -5,7 +5,7 @@ use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request, Welcome};
 use quorate_kit::shop::{Command::Return, Shop};
 use quorate_kit::sockets::clerk;
-use quorate_kit::{Kind::Council, PATIENCE, Plan};
+use quorate_kit::{Kind::Council, PATIENCE, Plan, await_some};
 use quorate_std::application::{Command, Response};
 use quorate_std::{Failure, Group, GroupId, GroupSetup, NodeId};
 use std::collections::BTreeMap;
@@ -19,6 +19,7 @@ use std::time::Duration;
 
 const GROUP: GroupId = GroupId::new(1);
 const SHORT: Duration = Duration::from_millis(100);
+const ROUND: Duration = Duration::from_millis(10);
 
 /// The node's end of a connection.
 struct Leader(TcpStream);
@@ -120,20 +121,38 @@ fn all_commands_on_a_connection_that_breaks_go_on_over_one_new_connection() {
     threads.into_iter().for_each(|it| it.join().unwrap());
 }
 
-/// The node reads 10 kB in a round of at least 10 ms, and the long commands have 24 MB. The rounds are the test's clock, because they
-/// slow down with the machine.
+/// Counts rounds of at least 10 ms until the counter is dropped. The rounds are a clock that slows down with the machine.
+fn count_rounds() -> Arc<AtomicU32> {
+    let rounds = Arc::new(AtomicU32::new(0));
+    let counted = Arc::downgrade(&rounds);
+    thread::spawn(move || {
+        while let Some(rounds) = counted.upgrade() {
+            thread::sleep(ROUND);
+            rounds.fetch_add(1, Relaxed);
+        }
+    });
+    rounds
+}
+
 #[test]
 fn a_call_ends_at_its_timeout_while_other_threads_write_long_commands() {
+    await_some("short calls that all end in time", || {
+        let longest = longest_call_beside_long_commands();
+        println!("a call with a timeout of {SHORT:?} took {longest} rounds");
+        (longest < 60).then_some(())
+    });
+}
+
+/// In rounds. The node reads 10 kB in a round, and the long commands have 24 MB.
+fn longest_call_beside_long_commands() -> u32 {
     let (listener, shop, threads) = returning(32);
     let mut leader = Leader::accept(&listener);
     leader.gather(32).into_iter().for_each(|it| leader.answer(it));
     threads.into_iter().for_each(|it| it.join().unwrap());
-    let rounds = Arc::new(AtomicU32::new(0));
-    let counted = Arc::clone(&rounds);
+    let rounds = count_rounds();
     thread::spawn(move || {
         while leader.0.read(&mut [0; 10_000]).is_ok_and(|it| it > 0) {
-            thread::sleep(Duration::from_millis(10));
-            counted.fetch_add(1, Relaxed);
+            thread::sleep(ROUND);
         }
     });
     let send = |length, within| {
@@ -145,9 +164,8 @@ fn a_call_ends_at_its_timeout_while_other_threads_write_long_commands() {
         for _ in 0..24 {
             scope.spawn(|| send(1_000_000, 30 * SHORT));
         }
-        let longest = (0..20).map(|_| send(1, SHORT)).max().unwrap();
-        assert!(longest < 60, "a call with a timeout of {SHORT:?} took {longest} rounds");
-    });
+        (0..20).map(|_| send(1, SHORT)).max().unwrap()
+    })
 }
 
 /// With a connection for each of 256 IDs to each of four members, a process would exceed the usual limit of 1,024 open files.

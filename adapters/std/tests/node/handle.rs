@@ -5,7 +5,7 @@
 mod own_runtime;
 
 use crate::clients::{
-    connect, group_of, is_watched, raft, refusal, stands, state, state_with, until,
+    connect, group_of, is_watched, once_sent, raft, refusal, stands, state, state_with, until,
 };
 use quorate::id::GroupId;
 use quorate_host::clock::Clock;
@@ -93,7 +93,7 @@ fn takes_commands_of_every_class(start: fn(&mut Nodes, u8)) {
     nodes.stop(3);
     until("the loss of the quorum", || stands(&shop, &Change::Mode(Mode::WithoutQuorum)));
     assert!(shop.within(SHORT).propose(Sell(1)).is_err());
-    let unanswered = shop.within(SHORT).read(None, Guarantee::Signed);
+    let unanswered = once_sent(|| shop.within(SHORT).read(None, Guarantee::Signed));
     assert_eq!(unanswered, Err(Failure::Unknown { within: SHORT }));
     assert_eq!(shop.propose(Visit(1)), Ok(9));
     let read = shop.read(None, Guarantee::PossiblyStale).unwrap();
@@ -166,8 +166,11 @@ fn the_shop_takes_commands_of_every_class_in_many_hybrid_groups() {
     until("an answer without a quorum", || {
         second.within(SHORT).read(None, Guarantee::PossiblyStale).is_ok_and(|it| it.age.is_some())
     });
-    assert!(second.propose(Visit(1)).is_ok());
-    assert_eq!(second.within(SHORT).propose(Deliver(0)), Err(Failure::Unknown { within: SHORT }));
+    assert_eq!(second.propose(Visit(1)), Ok(9));
+    assert_eq!(
+        once_sent(|| second.within(SHORT).propose(Deliver(0))),
+        Err(Failure::Unknown { within: SHORT })
+    );
     nodes.start(3);
     until("the merge", || state(&second) == (9, 1));
 }

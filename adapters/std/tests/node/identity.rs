@@ -4,12 +4,15 @@
 use crate::clients::{raft, until};
 use quorate::id::{GroupId, NodeId};
 use quorate_host::client::join::Joining;
+use quorate_host::wire::diagnostics::FIGURES;
+use quorate_host::wire::frame::{self, Kind};
+use quorate_host::wire::introduction::{Answer, FirstFrame};
 use quorate_kit::sockets::{Nodes, State};
 use quorate_kit::{PATIENCE, await_some};
 use quorate_std::{GroupSetup, ask};
 use std::fs;
-use std::thread::sleep;
-use std::time::Duration;
+use std::io::Write as _;
+use std::net::{TcpListener, TcpStream};
 
 const GROUP: GroupId = GroupId::new(1);
 
@@ -41,6 +44,15 @@ fn await_leader(nodes: &Nodes, place: u8) -> u8 {
 fn identity(nodes: &Nodes, id: u8) -> u64 {
     let description = ask::description(&nodes.address(id), GROUP, PATIENCE).unwrap();
     description.identity.expect("it has learned the identity")
+}
+
+/// Waits until node 1 has applied so many changes of the roster since its start.
+fn await_roster_changes(nodes: &Nodes, count: u64) {
+    until("a change of the roster", || {
+        let figures = ask::answer(&nodes.address(1), GROUP, PATIENCE, FIGURES).unwrap().unwrap();
+        let changes = figures.lines().find_map(|line| line.strip_prefix("roster_changes "));
+        changes.is_some_and(|it| it.parse::<u64>().unwrap() >= count)
+    });
 }
 
 #[test]
@@ -90,6 +102,20 @@ fn a_founder_that_never_came_up_can_leave() {
     ask::leave(&nodes.addresses()[..2], GROUP, PATIENCE, NodeId::new(3)).unwrap();
 }
 
+/// Passes the introduction of a member to the node at this address, and the answer back. Returns the member, unless it has gone.
+fn pass_on(mut member: TcpStream, address: &str) -> Option<NodeId> {
+    member.set_nonblocking(false).unwrap();
+    member.set_read_timeout(Some(PATIENCE)).unwrap();
+    let first: FirstFrame = frame::read(&mut member, &mut Vec::new(), Kind::Hello, GROUP).ok()?;
+    let mut node = TcpStream::connect(address).unwrap();
+    node.set_read_timeout(Some(PATIENCE)).unwrap();
+    node.write_all(&frame::encode(Kind::Hello, GROUP, &first).unwrap()).unwrap();
+    let answer: Answer = frame::read(&mut node, &mut Vec::new(), Kind::Hello, GROUP).ok()?;
+    member.write_all(&frame::encode(Kind::Hello, GROUP, &answer).unwrap()).ok()?;
+    let FirstFrame::Introduction(_, description) = first else { return None };
+    Some(description.node.node)
+}
+
 #[test]
 fn a_node_of_another_group_with_the_same_number_stops_no_member() {
     let mut other = with_leases(0);
@@ -99,15 +125,22 @@ fn a_node_of_another_group_with_the_same_number_stops_no_member() {
     let foreign = identity(&other, 3);
     // Its roster has changed, so it takes unknown founders for members that have left.
     let joining = Joining::open(&other.raft_config(2)).unwrap().expect("it is no member yet");
-    ask::join(joining, &[address], PATIENCE).unwrap();
+    ask::join(joining, std::slice::from_ref(&address), PATIENCE).unwrap();
     other.stop(3);
     let mut nodes = with_leases(3);
     nodes.start_all([1, 2]);
     await_leader(&nodes, 1);
     await_leader(&nodes, 2);
-    // The foreign node comes back at the address that the members have for their third founder.
-    start_as(&mut other, 3, &[3], &nodes.address(3));
-    sleep(Duration::from_secs(1));
+    // The foreign node comes back, and answers at the address that the members have for their third founder.
+    start_as(&mut other, 3, &[3], &address);
+    let relay = TcpListener::bind(nodes.address(3)).unwrap();
+    relay.set_nonblocking(true).unwrap();
+    let mut answered = Vec::new();
+    // A member that connects again has survived the last answer.
+    until("three answers to each member", || {
+        answered.extend(relay.accept().ok().and_then(|(member, _)| pass_on(member, &address)));
+        [1, 2].map(NodeId::new).iter().all(|id| answered.iter().filter(|it| *it == id).count() >= 3)
+    });
     await_leader(&nodes, 1);
     assert_eq!(identity(&nodes, 1), identity(&nodes, 2));
     assert_ne!(identity(&nodes, 1), foreign);
@@ -126,14 +159,19 @@ fn a_member_that_moved_is_found_through_its_introduction() {
 fn two_members_that_moved_find_each_other_through_the_roster() {
     const MOVES: [(u8, u8); 2] = [(2, 4), (3, 5)];
     let mut nodes = with_leases(3).started();
-    await_leader(&nodes, 1);
-    for (moved, place) in MOVES {
+    await_roster_changes(&nodes, 3);
+    for (changes, (moved, place)) in (4..).zip(MOVES) {
         nodes.stop(moved);
         start_at(&mut nodes, moved, place);
         // The leader records the new address in the roster. Lists of members show those of the files.
         await_leader(&nodes, place);
-        sleep(Duration::from_secs(1));
+        await_roster_changes(&nodes, changes);
     }
+    let applied = |place| ask::status(&nodes.address(place), GROUP, PATIENCE).unwrap().applied;
+    let recorded = applied(1);
+    until("both moves at both nodes", || {
+        MOVES.iter().all(|(_, place)| applied(*place) >= recorded)
+    });
     // Both files still have the other's former address.
     nodes.stop_all();
     for (moved, place) in MOVES {

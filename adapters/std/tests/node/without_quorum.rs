@@ -6,14 +6,15 @@ use quorate::id::ClientId;
 use quorate::lease::Table;
 use quorate::time::Span;
 use quorate_host::client::session::ReplyOf;
+use quorate_host::config::settings::Settings;
 use quorate_host::service::data::{Answer, Beside, Query};
 use quorate_host::service::either::Extended;
 use quorate_host::service::lease::table;
 use quorate_host::wire::degraded::{accepting, age_in};
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Hello, ReplyBody, Request, Welcome};
-use quorate_kit::PATIENCE;
 use quorate_kit::sockets::{self, Nodes};
+use quorate_kit::{PATIENCE, Plan, await_some};
 use quorate_std::client::{Client, Failure};
 use quorate_std::node::Node;
 use quorate_std::{GroupId, ServerConfig};
@@ -29,10 +30,27 @@ const BRIEFLY: Duration = Duration::from_millis(300);
 
 type State = Beside<Table>;
 
-/// Three running nodes, which take changes without a quorum for so many seconds.
-fn three(seconds: u64) -> Nodes {
-    let plan = raft(3).with(move |it| it.max_divergence_duration(Duration::from_secs(seconds)));
-    Nodes::new(plan).holding(sockets::State::Data).started()
+/// Three nodes, which take changes without a quorum for so many seconds.
+fn plan(seconds: u64) -> Plan {
+    raft(3).with(move |it| it.max_divergence_duration(Duration::from_secs(seconds)))
+}
+
+/// Three running nodes, which take changes without a quorum for longer than a test lasts.
+fn three() -> Nodes {
+    Nodes::new(plan(600)).holding(sockets::State::Data).started()
+}
+
+/// Three new nodes that have counted 1 with a quorum, and the client that has asked for it.
+///
+/// If the first election is slow, a node takes the change alone. Then another group is started.
+fn three_that_counted_one() -> (Nodes, Client<State>) {
+    await_some("a new group that takes a change with a quorum", || {
+        let nodes = three();
+        let mut group = client(&nodes, PATIENCE);
+        let (sum, age) = add(&mut group, 1).inspect_err(|failure| println!("{failure}")).ok()?;
+        assert_eq!(sum, 1);
+        age.is_none().then_some((nodes, group))
+    })
 }
 
 fn client(nodes: &Nodes, timeout: Duration) -> Client<State> {
@@ -70,8 +88,24 @@ fn until_answered<T>(mut ask: impl FnMut() -> Result<T, Failure>) -> T {
 }
 
 #[test]
+fn the_file_says_for_how_long_a_node_takes_changes() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("node.toml");
+    let node = "[node]\nid = 1\nlisten = \"127.0.0.1:1\"\ndata = \"data\"\n";
+    let member = "[[member]]\nid = 1\naddress = \"127.0.0.1:1\"\n";
+    let load = |group: &str| {
+        fs::write(&file, format!("{node}[consensus_group]\n{group}\n{member}")).unwrap();
+        Settings::load(&file).map(|settings| settings.degraded.longest)
+    };
+    assert_eq!(load("max_divergence_duration_ms = 3000").unwrap(), Span::secs(3));
+    assert_eq!(load("").unwrap(), Span::secs(30));
+    let wrong = load("max_divergence_duration_ms = \"long\"").unwrap_err().to_string();
+    assert!(wrong.contains("node.toml"), "{wrong}");
+}
+
+#[test]
 fn a_change_without_a_quorum_survives_a_restart_and_is_merged() {
-    let mut nodes = three(3);
+    let mut nodes = three();
     // An ordinary command, because the client repeats only such a one after an election.
     let one = Extended::Second(data::Command::Add { name: name("visits"), amount: 1 });
     client(&nodes, PATIENCE).command(one).unwrap();
@@ -93,14 +127,18 @@ fn a_change_without_a_quorum_survives_a_restart_and_is_merged() {
     assert!(why.contains("no quorum, which this command needs"), "{why}");
 
     nodes.stop(1);
+    nodes.plan = plan(3);
     let ServerConfig::Raft(config, settings) = nodes.config(1) else { panic!("it is a Raft node") };
     nodes.adopt(1, Node::start_mergeable(&config, settings, State::new(table()), None).unwrap());
     assert_eq!(until_answered(|| count(&mut alone)).0, 11);
-    // It takes changes again, for three seconds.
+    // It takes changes again, for three seconds, which began before that answer. A slow node only refuses sooner.
+    let answered = Instant::now();
     let mut sum = 11;
     let refused = loop {
+        let sent = answered.elapsed();
         match add(&mut alone, 1) {
             Ok((now, _)) => {
+                assert!(sent < Duration::from_secs(15), "it takes a change after {sent:?}");
                 sum += 1;
                 assert_eq!(now, sum);
             }
@@ -108,20 +146,20 @@ fn a_change_without_a_quorum_survives_a_restart_and_is_merged() {
         }
         // The time must run out before the room does.
         thread::sleep(Duration::from_millis(10));
-        assert!(sum < 1_500, "it takes changes for five times as long");
     };
     assert!(refused.contains("takes no more changes"), "{refused}");
     assert_eq!(count(&mut alone).unwrap().0, sum, "it still answers reads");
 
     await_merge(&mut nodes, sum);
-    assert_eq!(add(&mut client(&nodes, PATIENCE), 1), Ok((sum + 1, None)));
+    let mut group = client(&nodes, PATIENCE);
+    // An ordinary read waits for a leader, and the client then asks that node.
+    group.query(Extended::Second(Query::One { name: name("visits") })).unwrap();
+    assert_eq!(add(&mut group, 1), Ok((sum + 1, None)));
 }
 
 /// Three nodes that have counted 1, of which only the first still runs. It takes changes for a long time.
 fn one_of_three() -> Nodes {
-    let mut nodes = three(600);
-    let mut group = client(&nodes, PATIENCE);
-    assert_eq!(add(&mut group, 1), Ok((1, None)));
+    let (mut nodes, mut group) = three_that_counted_one();
     nodes.await_agreement();
     nodes.stop(2);
     nodes.stop(3);
@@ -183,9 +221,7 @@ fn a_disk_that_failed_once_takes_changes_again() {
 
 #[test]
 fn a_request_is_not_sent_on_a_connection_that_has_ended() {
-    let mut nodes = three(3);
-    let mut group = client(&nodes, PATIENCE);
-    assert_eq!(add(&mut group, 1), Ok((1, None)));
+    let (mut nodes, mut group) = three_that_counted_one();
     nodes.stop_all();
     let add = Extended::Second(data::Command::Add { name: name("visits"), amount: 1 });
     let failure = group.within(BRIEFLY).command(add.clone()).unwrap_err();

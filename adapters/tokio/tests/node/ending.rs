@@ -1,6 +1,6 @@
 //! Shutdown of nodes, and dropped connections.
 
-use crate::clients::{connect, figure, on_tokio, order, orders, raft, until};
+use crate::clients::{connect, figure, on_tokio, order, orders, raft, succeeds_once, until};
 use quorate_host::service::lease::table;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Hello, Request, Welcome};
@@ -24,14 +24,6 @@ async fn a_leader_on_threads_hands_leadership_over_too() {
     succeeds_once(async || hands_over(Runtime::Threads).await).await;
 }
 
-/// For an attempt that a faulty node fails every time, and a correct one only if the machine stands still for an election timeout.
-async fn succeeds_once(attempt: impl AsyncFn() -> bool) {
-    let began = Instant::now();
-    while !attempt().await {
-        assert!(began.elapsed() < PATIENCE, "no attempt has succeeded");
-    }
-}
-
 /// A node begins with a pre-vote when its election timeout has passed, and without one when the leader has asked it.
 async fn timeouts_of(nodes: &Nodes, followers: [u8; 2]) -> [u64; 2] {
     let count = async |id| figure(nodes, id, "pre_votes_started").await;
@@ -39,8 +31,10 @@ async fn timeouts_of(nodes: &Nodes, followers: [u8; 2]) -> [u64; 2] {
 }
 
 /// Whether a new term has begun before the leader's end, and no follower has waited for its election timeout.
+/// A handover takes a few messages, so the shutdown and the longest wait of a client must also be far below that timeout.
 async fn hands_over(runtime: Runtime) -> bool {
-    let plan = raft(3).with(|group| group.election_timeout(Duration::from_secs(2)));
+    const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
+    let plan = raft(3).with(|group| group.election_timeout(ELECTION_TIMEOUT));
     let mut nodes = Nodes::new(plan).on(runtime).started();
     let handle = connect(&nodes);
     order(&handle, 0).await.unwrap();
@@ -56,22 +50,30 @@ async fn hands_over(runtime: Runtime) -> bool {
         let handle = handle.clone();
         async move {
             let mut count = 0;
+            let mut gap = Duration::ZERO;
+            let mut last = Instant::now();
             while !is_over.load(Ordering::Relaxed) {
                 count += 1;
                 order(&handle, count).await.unwrap();
+                gap = gap.max(last.elapsed());
+                last = Instant::now();
             }
-            count
+            (count, gap)
         }
     });
+    let began = Instant::now();
     nodes.stop(leader);
+    let took = began.elapsed();
     let has_successor = followers.iter().any(|id| term_of(&nodes, *id) > term);
     assert_ne!(nodes.leader(), leader);
     let seen = orders(&handle).await.len();
     until("commands of the new leader", async || orders(&handle).await.len() >= seen + 10).await;
     is_over.store(true, Ordering::Relaxed);
-    let count = client.await.unwrap();
+    let (count, gap) = client.await.unwrap();
+    println!("the shutdown took {took:?}, and the longest gap of the client was {gap:?}");
     assert_eq!(orders(&handle).await.len() as u64, count + 1, "each command was applied once");
-    has_successor && timeouts_of(&nodes, followers).await == timeouts
+    let is_timely = took.max(gap) < ELECTION_TIMEOUT / 2;
+    is_timely && has_successor && timeouts_of(&nodes, followers).await == timeouts
 }
 
 #[tokio::test]

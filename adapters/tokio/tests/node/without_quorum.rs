@@ -94,9 +94,15 @@ async fn every_state_machine_is_read_at_once_while_other_requests_wait() {
     nodes.stop(3);
     let lost = Instant::now();
     nodes.stop(1);
-    // The leader has closed the connection. Once the handle has seen that, it knows that no node has received this.
-    tokio::time::sleep(Duration::from_millis(500)).await;
     let brief = group.within(Duration::from_millis(300));
+    until("a read that reaches no node", async || match brief.read(all()).await {
+        Err(Failure::NoAnswer { nodes, .. }) => {
+            nodes.iter().all(|(_, why)| why.contains("cannot be reached"))
+        }
+        other => panic!("{other:?}"),
+    })
+    .await;
+    // The handle has seen that its connections are closed, so it knows that no node has received this.
     assert!(matches!(brief.propose(acquire("two", "ann")).await, Err(Failure::NoAnswer { .. })));
 
     nodes.start(1);

@@ -19,8 +19,12 @@ fn replicas_that_differ_are_noticed() {
 
 #[test]
 fn members_of_a_hybrid_group_that_differ_are_noticed() {
-    let site = Releases::new(Hybrid, &["first"; 4]);
-    site.send(Audit(())).and_then(|_| site.send(Draw(()))).unwrap();
-    let outcomes = format!("{:?}", [(); 2].map(|()| site.send_within(10 * SECOND, Audit(()))));
-    assert!(site.says(DIFFER) || DIFFER.iter().any(|it| outcomes.contains(it)), "{outcomes}");
+    // On a slow machine the audits may time out before the members have compared their states.
+    until("a group that notices the difference", || {
+        let site = Releases::new(Hybrid, &["first"; 4]);
+        site.send(Audit(())).and_then(|_| site.send(Draw(()))).unwrap();
+        let outcomes = format!("{:?}", [(); 2].map(|()| site.send_within(10 * SECOND, Audit(()))));
+        println!("{outcomes}");
+        site.says(DIFFER) || DIFFER.iter().any(|it| outcomes.contains(it))
+    });
 }

@@ -27,6 +27,7 @@ fn an_unreadable_response_does_not_spoil_the_snapshot() {
     site.send(Deliver(10)).unwrap();
     let _ = site.send_within(5 * SECOND, PrintLabel(()));
     let _ = site.fill_log(1_200);
+    site.await_snapshot();
     assert_eq!(site.start(1, "first"), Ok(()));
     assert_eq!(site.stock(), Ok(10));
 }

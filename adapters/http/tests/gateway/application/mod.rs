@@ -21,8 +21,8 @@ use quorate_tokio::database::{Commit, Error, Note};
 use quorate_tokio::quorate_host::clock::Clock;
 use quorate_tokio::quorate_host::storage::backup::{self, Survivor};
 use quorate_tokio::{
-    Application, Builder, Class, Database, Failure, Group, GroupId, GroupSetup, Guarantee, Node,
-    NodeId, OnDisk, Position, Stopped,
+    Application, Builder, Change, Class, Database, Failure, Group, GroupId, GroupSetup, Guarantee,
+    Node, NodeId, OnDisk, Position, Stopped,
 };
 use releases::*;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

@@ -46,12 +46,17 @@ fn leadership_that_was_lost_and_won_again_is_told() {
     let site = Releases::new(Raft, &["first"; 3]);
     assert!(site.lead(1));
     let mut changes = site.client::<Shop>().changes();
-    let mut next = || {
-        wait(async { tokio::time::timeout(3 * SECOND, changes.next()).await })
-            .ok()
-            .map(Result::unwrap)
+    let mut next_term = || {
+        let told = async {
+            loop {
+                if let Change::Term { term, .. } = changes.next().await.unwrap() {
+                    return term;
+                }
+            }
+        };
+        wait(async { tokio::time::timeout(PATIENCE, told).await }).expect("no change is told")
     };
-    while next().is_some() {}
+    let first = next_term();
     assert!(site.lead(2) && site.send(Deliver(1)).is_ok() && site.lead(1));
-    assert!(next().is_some(), "no change is told");
+    until("a higher term", || next_term() > first);
 }

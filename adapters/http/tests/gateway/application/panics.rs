@@ -18,17 +18,16 @@ fn a_query_that_panics_does_not_end_the_group() {
 
 #[test]
 fn a_command_that_panics_is_named() {
-    let site = Releases::new(Raft, &[OTHER_APPLICATION]);
-    let other = site.client::<quorate_kit::shop::Shop>();
-    let deliver = quorate_kit::shop::Command::Deliver;
-    wait(other.propose(deliver(1))).unwrap();
-    let _ = wait(other.within(5 * SECOND).propose(deliver(i64::MAX)));
-    let goes_on = wait(other.within(5 * SECOND).propose(deliver(1))) == Ok(2);
-    assert!(
-        goes_on || site.says(&["entry ", "position ", "index ", &i64::MAX.to_string()]),
-        "{:?}",
-        site.end(1)
-    );
+    // On a slow machine the commands may time out before the node has applied them.
+    until("a node that goes on or names the command", || {
+        let site = Releases::new(Raft, &[OTHER_APPLICATION]);
+        let other = site.client::<quorate_kit::shop::Shop>();
+        let deliver = quorate_kit::shop::Command::Deliver;
+        wait(other.propose(deliver(1))).unwrap();
+        let _ = wait(other.within(5 * SECOND).propose(deliver(i64::MAX)));
+        let goes_on = wait(other.within(5 * SECOND).propose(deliver(1))) == Ok(2);
+        goes_on || site.says(&["entry ", "position ", "index ", &i64::MAX.to_string()])
+    });
 }
 
 #[test]

@@ -237,9 +237,10 @@ impl Releases {
         self.ask(PATIENCE, Query::Stock)
     }
 
+    #[must_use]
     pub(super) fn lead(&self, id: u8) -> bool {
         let all = self.nodes.addresses();
-        soon(15 * SECOND, || {
+        soon(PATIENCE, || {
             quorate_std::ask::Asker::default()
                 .transfer(&all, ONE, 5 * SECOND, NodeId::new(id.into()))
                 .is_ok()
@@ -271,9 +272,12 @@ impl Releases {
                 Ok(())
             }));
         }
-        tasks.into_iter().try_for_each(|it| wait(it).unwrap())?;
-        soon(5 * SECOND, || commands == 0 || self.status(1).is_some_and(|it| it.first > 10));
-        Ok(())
+        tasks.into_iter().try_for_each(|it| wait(it).unwrap())
+    }
+
+    /// Waits until a snapshot has replaced the first entries of node 1.
+    pub(super) fn await_snapshot(&self) {
+        until("a snapshot", || self.status(1).is_some_and(|it| it.first > 10));
     }
 
     /// The answer of `quorate-http` beside a node.

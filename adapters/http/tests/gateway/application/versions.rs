@@ -8,7 +8,7 @@ fn a_new_command_does_not_stop_a_group_that_is_being_upgraded() {
     let mut site = Releases::new(Raft, &["first"; 3]);
     site.send(Deliver(10)).unwrap();
     site.start(1, "new command").unwrap();
-    site.lead(1);
+    assert!(site.lead(1));
     let _ = site.send_within(5 * SECOND, Refund(1));
     site.send(Deliver(1)).expect("the group takes no write");
 }
@@ -19,10 +19,10 @@ fn an_old_follower_does_not_stay_behind_in_silence() {
     let mut site = Releases::new(Raft, &["first"; 3]);
     site.send(Deliver(10)).unwrap();
     (1..=2).for_each(|id| site.start(id, "new command").unwrap());
-    site.lead(1);
+    assert!(site.lead(1));
     let _ = site.send_within(5 * SECOND, Refund(1));
     site.send(Deliver(1)).unwrap();
-    let committed = site.status(1).unwrap().commit;
+    let committed = await_some("a status", || site.status(1)).commit;
     let is_honest = || {
         site.end(3).is_some()
             || site
@@ -42,6 +42,7 @@ fn a_state_can_get_a_field() {
     let mut site = Releases::new(Cluster, &["first"]);
     site.send(Deliver(10)).unwrap();
     site.fill_log(1_200).unwrap();
+    site.await_snapshot();
     assert_eq!(site.start(1, "new field"), Ok(()));
     assert_eq!(site.stock(), Ok(10));
 }
