@@ -50,7 +50,7 @@
     clippy::disallowed_types
 )]
 
-#[cfg(feature = "alloc")]
+#[cfg(any(feature = "alloc", feature = "__simulator"))]
 extern crate alloc;
 // The derive macro of `arbitrary` and the unit tests need `std`.
 #[cfg(any(test, feature = "arbitrary"))]
@@ -107,7 +107,7 @@ pub mod __private {
         pub use crate::council::member::*;
     }
 
-    #[cfg(feature = "alloc")]
+    #[cfg(any(feature = "alloc", feature = "__simulator"))]
     pub mod sandbox {
         pub use crate::member::sandbox::*;
     }

@@ -5,7 +5,7 @@
 #[path = "../../tests/scenarios/member/shop.rs"]
 mod shop;
 
-use quorate::__private::sandbox::{Finding, Observer, SandboxKeys, Schedule, Setup, TestKeys};
+use quorate::__private::sandbox::{Finding, Observer, Purpose, SandboxKeys, Schedule, Setup, TestKeys};
 use quorate::member::{Hybrid, Merging, Mode, Raft};
 use quorate::{Position, id::NodeId};
 use shop::{Command, Shop};
@@ -13,7 +13,8 @@ use shop::{Command, Shop};
 struct Customers;
 
 impl Observer<Shop> for Customers {
-    fn command(&mut self, choice: u8, may_diverge: bool) -> Option<Command> {
+    fn command(&mut self, purpose: Purpose, choice: u8) -> Option<Command> {
+        let may_diverge = purpose == Purpose::Mergeable;
         Some(if may_diverge { Command::Like(choice.to_string()) } else { Command::Stock(1) })
     }
 
@@ -25,7 +26,7 @@ impl Observer<Shop> for Customers {
 fn run<M: Mode<State = Shop, Keys: SandboxKeys>>(seed: u8, founders: usize, bytes: &[u8]) {
     // Most runs have no fragments, so that whole messages are changed.
     let frame = if seed < 224 { 16 << 10 } else { 384 };
-    let setup = Setup { seed: seed.into(), founders, liars: 0, frame };
+    let setup = Setup::new(seed.into(), founders, frame);
     Schedule::<M>::new(setup, Shop::default(), &mut Customers).unwrap().feed_garbage(bytes);
 }
 

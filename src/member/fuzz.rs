@@ -2,7 +2,7 @@
 
 pub use super::sandbox::TestKeys;
 
-use super::sandbox::{Finding, Observer, SandboxKeys, Schedule, Setup};
+use super::sandbox::{Finding, Observer, Purpose, SandboxKeys, Schedule, Setup};
 use super::{Mode, State};
 use crate::codec::{Count, digest};
 use crate::id::{Index, NodeId};
@@ -47,7 +47,7 @@ pub fn group<M: Mode<Keys: SandboxKeys>>(
     let (seed, bytes) = bytes.split_first().unwrap_or((&0, &[]));
     let mut checks =
         Checks { first: state.clone(), commands, holds: &holds, digests: BTreeMap::new() };
-    let setup = Setup { seed: (*seed).into(), founders: 4, liars: 0, frame: FRAME };
+    let setup = Setup::new((*seed).into(), 4, FRAME);
     Schedule::<M>::new(setup, state, &mut checks).and_then(|it| it.run(bytes)).map_err(|it| it.1)
 }
 
@@ -65,7 +65,7 @@ fn snapshot(state: &impl State) -> Option<Vec<u8>> {
 }
 
 impl<S: State> Observer<S> for Checks<'_, S> {
-    fn command(&mut self, choice: u8, _: bool) -> Option<S::Command> {
+    fn command(&mut self, _: Purpose, choice: u8) -> Option<S::Command> {
         self.commands.get(usize::from(choice).checked_rem(self.commands.len())?).copied().cloned()
     }
 

@@ -91,7 +91,7 @@ mod mode;
 mod raft;
 mod records;
 mod requests;
-#[cfg(feature = "alloc")]
+#[cfg(any(feature = "alloc", feature = "__simulator"))]
 pub(crate) mod sandbox;
 mod step;
 mod tickets;

@@ -1,19 +1,38 @@
-//! `members FIRST END [LIARS]` runs the seeds of `quorate sim run --machine member`, and goes on after a failure. For a single seed it
-//! prints the event log.
+//! `members FIRST END [LIARS] [FAULTS]` runs the seeds of `quorate sim run --machine member`, and goes on after a failure. For a single
+//! seed it prints the event log. It also builds with `--no-default-features --features heapless,__member`.
 
-use quorate_sim::member::{Marks, run};
+use quorate::__private::sandbox::Families;
+use quorate_sim::__private::run_member_with;
+use quorate_sim::member::Marks;
+use std::ops::Range;
 use std::process::ExitCode;
 
-fn main() -> ExitCode {
-    let numbers: Result<Vec<u64>, _> = std::env::args().skip(1).map(|it| it.parse()).collect();
-    let Ok(&[first, end, ref liars @ ..]) = numbers.as_deref() else {
-        eprintln!("usage: members FIRST END [LIARS]");
-        return ExitCode::from(2);
-    };
-    let (seeds, mut marks, mut failed, mut events) =
-        (end.saturating_sub(first), Marks::default(), 0, 0);
-    for seed in first..end {
-        let report = run(seed, liars.first().map(|it| *it as usize), seeds == 1);
+struct Asked {
+    seeds: Range<u64>,
+    liars: Option<usize>,
+    families: Families,
+}
+
+fn asked() -> Option<Asked> {
+    let mut words = std::env::args().skip(1);
+    let seeds = words.next()?.parse().ok()?..words.next()?.parse().ok()?;
+    let mut asked = Asked { seeds, liars: None, families: Families::USUAL };
+    for word in words {
+        match word.parse() {
+            Ok(liars) => asked.liars = Some(liars),
+            Err(_) => asked.families = Families::named(&word)?,
+        }
+    }
+    Some(asked)
+}
+
+fn run(asked: Asked) -> ExitCode {
+    let seeds = asked.seeds.end.saturating_sub(asked.seeds.start);
+    let mut marks = Marks::default();
+    let mut failed = 0;
+    let mut events = 0;
+    for seed in asked.seeds {
+        let report = run_member_with(asked.families, seed, asked.liars, seeds == 1);
         print!("{}", report.story.unwrap_or_default());
         marks.add(&report.marks);
         events += report.events;
@@ -24,4 +43,14 @@ fn main() -> ExitCode {
     }
     println!("{}\nsim: seeds={seeds} events={events} failed={failed}", marks.lines());
     ExitCode::from(u8::from(failed > 0))
+}
+
+fn main() -> ExitCode {
+    let Some(asked) = asked() else {
+        eprintln!("usage: members FIRST END [LIARS] [FAULTS]");
+        return ExitCode::from(2);
+    };
+    // Without an allocator, each move of a member takes its size of the stack.
+    let thread = std::thread::Builder::new().stack_size(64 << 20).spawn(|| run(asked));
+    thread.ok().and_then(|it| it.join().ok()).unwrap_or(ExitCode::FAILURE)
 }

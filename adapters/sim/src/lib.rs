@@ -75,7 +75,7 @@ pub mod fuzz;
 pub mod history;
 #[cfg(feature = "swarm")]
 pub mod hybrid;
-#[cfg(feature = "alloc")]
+#[cfg(feature = "__member")]
 pub mod member;
 #[cfg(feature = "swarm")]
 #[doc(hidden)]

@@ -1,5 +1,7 @@
 //! What Quorate's own tests share: the length of their searches, and the parts of a simulated node. This is no public API.
 
+#[cfg(feature = "__member")]
+pub use crate::member::run::run_with as run_member_with;
 #[cfg(feature = "swarm")]
 pub use crate::nodes::{data_folder::DataFolder, event_loop::EventLoop};
 

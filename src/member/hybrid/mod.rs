@@ -6,7 +6,7 @@ mod council;
 mod critical;
 mod generations;
 mod keyring;
-#[cfg(feature = "alloc")]
+#[cfg(feature = "__simulator")]
 pub(super) mod liar;
 mod messages;
 mod recall;

@@ -40,7 +40,9 @@ impl Disk {
             .for_each(|it| apply(&mut self.durable, &it));
     }
 
-    pub(super) fn read(&self) -> [Vec<u8>; 2] {
+    /// What a process reads.
+    #[must_use]
+    pub fn read(&self) -> [Vec<u8>; 2] {
         let mut files = self.durable.clone();
         self.cached.iter().for_each(|it| apply(&mut files, it));
         files

@@ -1,14 +1,26 @@
 //! Keys that cost a test no time.
 
+use super::Work;
 use crate::codec::digest;
 use crate::member::{Keys, NoKeys, PublicKey};
 use crate::rng::Rng;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
+use core::cell::Cell;
+
+/// Counts the work of one step.
+pub type Meter = Rc<Cell<Work>>;
 
 /// Keys that a test can make from a number.
 pub trait SandboxKeys: Keys + Sized {
     /// The keys of the node or client with this id, if the mode has any.
     fn of(id: u64) -> Option<Self>;
+
+    /// The same keys, which count their work if they can.
+    #[must_use]
+    fn metered(self, _: &Meter) -> Self {
+        self
+    }
 }
 
 impl SandboxKeys for NoKeys {
@@ -56,5 +68,45 @@ impl Keys for TestKeys {
     }
     fn verify(&self, key: &PublicKey, hash: &[u8; 32], given: &Self::Proof) -> bool {
         *given == proof(key, hash)
+    }
+}
+
+/// [`TestKeys`] whose signatures take a [processor](super::Processor) its time.
+#[derive(Clone, Debug)]
+pub struct MeteredKeys {
+    keys: TestKeys,
+    meter: Meter,
+}
+
+impl SandboxKeys for MeteredKeys {
+    fn of(id: u64) -> Option<Self> {
+        Some(Self { keys: TestKeys(id), meter: Meter::default() })
+    }
+
+    fn metered(self, meter: &Meter) -> Self {
+        Self { meter: Rc::clone(meter), ..self }
+    }
+}
+
+impl Keys for MeteredKeys {
+    type Proof = <TestKeys as Keys>::Proof;
+    type Hasher = <TestKeys as Keys>::Hasher;
+
+    fn update(hasher: &mut Self::Hasher, bytes: &[u8]) {
+        TestKeys::update(hasher, bytes);
+    }
+    fn finish(hasher: Self::Hasher) -> [u8; 32] {
+        TestKeys::finish(hasher)
+    }
+    fn public(&self) -> PublicKey {
+        self.keys.public()
+    }
+    fn sign(&self, hash: &[u8; 32]) -> Self::Proof {
+        self.meter.update(|it| Work { signatures: it.signatures.saturating_add(1), ..it });
+        self.keys.sign(hash)
+    }
+    fn verify(&self, key: &PublicKey, hash: &[u8; 32], given: &Self::Proof) -> bool {
+        self.meter.update(|it| Work { checks: it.checks.saturating_add(1), ..it });
+        self.keys.verify(key, hash, given)
     }
 }

@@ -49,7 +49,7 @@ fn the_operator_is_heard_after_the_clients_have_changed_often() {
         group.run(Span::secs(1));
         for id in ids {
             let client = Client::new(&without, id.number()).unwrap().with_keys(id, keys).unwrap();
-            group.users.push(quorate::__private::sandbox::User { client, outcome: None });
+            group.users.push(quorate::__private::sandbox::User::new(client));
             begin(group, group.users.len() - 1, &Request::Critical(Command::Stock(1)));
         }
         group.run_until(Span::secs(1), |it| {

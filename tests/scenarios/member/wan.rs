@@ -4,31 +4,30 @@ use super::*;
 use quorate::id::ClientId;
 use quorate::member::{Client, Keys};
 
-/// As [`Sandbox::run_until`], while each datagram takes `delay` longer.
+/// Lets each datagram take `delay` longer.
+fn set_delay(group: &mut Sandbox<Full>, delay: Span) {
+    group.client_link.latency = delay.divided(2);
+    group.hosts.iter_mut().for_each(|it| it.link.latency = delay.divided(2));
+}
+
+/// As [`Sandbox::run_until`], with this delay.
 fn run_until(
     group: &mut Sandbox<Full>,
-    (delay, longest): (Span, Span),
+    delay: Span,
+    longest: Span,
     holds: impl Fn(&Sandbox<Full>) -> bool,
 ) -> bool {
-    let end = group.now.mono.after(longest);
-    while group.now.mono < end && !holds(group) {
-        // A short number marks a datagram that has its delay.
-        let soon = ..(group.now.mono.after(Span::millis(3)), 0);
-        for key in
-            Vec::from_iter(group.flights.range(soon).map(|it| *it.0).filter(|it| it.1 >> 32 > 0))
-        {
-            let flight = group.flights.remove(&key).unwrap();
-            group.flights.insert((key.0.after(delay), key.1 >> 32), flight);
-        }
-        group.advance(end);
-    }
-    holds(group)
+    set_delay(group, delay);
+    let has_come = group.run_until(longest, holds);
+    set_delay(group, Span::ZERO);
+    has_come
 }
 
 fn ask(group: &mut Sandbox<Full>, delay: Span, request: &Request<Command>) -> Outcome<u64> {
-    begin(group, 0, request);
-    run_until(group, (delay, Span::secs(3_600)), |it| it.users[0].outcome.is_some());
-    group.users[0].outcome.take().unwrap()
+    set_delay(group, delay);
+    let outcome = group.ask(0, request).unwrap();
+    set_delay(group, Span::ZERO);
+    outcome
 }
 
 #[test]
@@ -55,7 +54,7 @@ fn all_timeouts_follow_from_the_election_timeout() {
         }
         group.hosts[far].sides = 1;
         let is_merged = |it: &Sandbox<Full>| it.members().all(|it| it.state().figures()[2] == 20);
-        assert!(run_until(group, (delay, timeout.times(60)), is_merged), "{timeout:?}");
+        assert!(run_until(group, delay, timeout.times(60), is_merged), "{timeout:?}");
     }
 }
 
@@ -102,7 +101,7 @@ fn has_caught_up(group: &Sandbox<Full>) -> bool {
 #[test]
 fn a_far_member_fetches_the_state_of_a_large_council() {
     let group = &mut behind_a_large_council();
-    assert!(run_until(group, (Span::millis(200), Span::secs(600)), has_caught_up));
+    assert!(run_until(group, Span::millis(200), Span::secs(600), has_caught_up));
 }
 
 #[test]

@@ -1,9 +1,9 @@
 //! Counts the situations that runs of whole members reach.
 
-use super::ledger::Ledger;
-use quorate::__private::sandbox::Note;
+use super::ledger::{Command, Ledger};
+use quorate::__private::sandbox::{Note, Setting};
 use quorate::Event;
-use quorate::member::client::Outcome;
+use quorate::member::client::{Outcome, Request};
 use quorate::member::{Output, Status};
 use std::collections::BTreeMap;
 
@@ -17,6 +17,18 @@ impl Marks {
             Note::Did(what) => what,
             Note::Lies => "liars",
             Note::Erased => "disks erased",
+            Note::Lost => "nodes lost for good",
+            Note::Release(2) => "upgrades",
+            Note::ClockSet(Setting::Absent) => "wall clocks that are absent",
+            Note::ClockSet(Setting::In1970) => "wall clocks in 1970",
+            Note::ClockSet(Setting::Drifting(_)) => "wall clocks that drift",
+            Note::ClockSet(Setting::Ahead(_)) => "wall clocks set",
+            Note::Asked(
+                _,
+                Request::Normal(Command::Acquire { .. })
+                | Request::Critical(Command::Acquire { .. }),
+            ) => "requests for the lease",
+            Note::Ended(_, Outcome::ResponseTooLong) => "responses that were too long",
             Note::Fragment => "fragments",
             Note::Image => "images",
             Note::Read(..) => "reads",
@@ -31,6 +43,7 @@ impl Marks {
                 Event::Installed { .. } => "states fetched",
                 Event::Misled { .. } => "members misled",
                 Event::EpochOpened { .. } => "epochs opened",
+                Event::StateTooLarge { .. } => "states too large for a snapshot",
                 Event::SessionEvicted { .. } => "sessions evicted",
                 _ => return,
             },

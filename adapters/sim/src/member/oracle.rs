@@ -1,9 +1,13 @@
-//! Compares what clients were told with the states of correct members: the guarantees M1 to M5.
+//! The oracle of safety. It compares what clients were told with the states of correct members: the guarantees M1 to M5, and M10.
 
-use super::ledger::{Command, Ledger};
-use quorate::__private::sandbox::{CLIENTS, Finding, Note};
+use super::ledger::{Command, Ledger, Listed, Novel, Response};
+use quorate::__private::sandbox::{CLIENTS, Exception, Finding, Note};
+use quorate::StateMachine;
 use quorate::id::NodeId;
+use quorate::lease::holder;
 use quorate::member::client::{Outcome, Request};
+use quorate::time::{Instant, Span};
+use std::collections::BTreeMap;
 
 type Verdict = Result<(), Finding>;
 
@@ -11,69 +15,58 @@ fn ensure(holds: bool, name: &'static str, what: impl FnOnce() -> String) -> Ver
     if holds { Ok(()) } else { Err((name, what())) }
 }
 
+/// A command with a number.
 #[derive(Clone, Copy)]
 struct Sent {
-    number: u64,
     is_critical: bool,
     is_counter: bool,
-    /// With the node that has answered.
-    end: Option<(Outcome<u64>, NodeId)>,
+    /// How it has ended, and the node that has answered.
+    outcome: Option<Outcome<Response>>,
+    by: NodeId,
+    /// Its place in the list.
+    place: Option<u64>,
+}
+
+/// What a client waits for.
+#[derive(Clone, Copy)]
+enum Pending {
+    Numbered(u64),
+    /// It may use the lease until then, if that is granted.
+    Lease(Instant),
 }
 
 #[derive(Default)]
 pub(super) struct Oracle {
     has_liars: bool,
-    sent: Vec<Sent>,
-    /// The place in that of each client's last command.
-    pending: [Option<usize>; CLIENTS],
+    sent: BTreeMap<u64, Sent>,
+    pending: [Option<Pending>; CLIENTS],
+    /// Until when each client holds the lease, as it counts.
+    holds_until: [Instant; CLIENTS],
     /// The longest list that a member has had. With liars it ends at a critical command.
-    list: Vec<(u64, bool)>,
+    list: Vec<Listed>,
     /// How much of it answers and reads have shown; and that figure when each read began.
     shown: u64,
-    reads: Vec<(u64, u64)>,
+    reads: BTreeMap<u64, u64>,
     /// The nodes whose unmerged changes may be lost with them.
     gone: Vec<NodeId>,
 }
 
 impl Oracle {
-    pub(super) fn note(&mut self, node: NodeId, note: &Note<Ledger>) -> Verdict {
+    /// Why a command of this class is promised nothing.
+    pub(super) fn exception(&self, is_critical: bool) -> Option<Exception> {
+        (self.has_liars && !is_critical).then_some(Exception::ByzantineLeader)
+    }
+
+    pub(super) fn note(&mut self, now: Instant, node: NodeId, note: &Note<Ledger>) -> Verdict {
         match note {
             Note::Lies => self.has_liars = true,
-            Note::Erased | Note::Dismissed => self.gone.push(node),
-            Note::Asked(
-                user,
-                request @ (Request::Normal(it) | Request::Anyway(it) | Request::Critical(it)),
-            ) => {
-                let (&Command::List(number, _) | &Command::Count(number)) = it else {
-                    return Ok(());
-                };
-                let (is_critical, is_counter) =
-                    (matches!(request, Request::Critical(_)), matches!(it, Command::Count(_)));
-                self.pending[*user] = (is_critical || !self.has_liars).then_some(self.sent.len());
-                self.sent.extend(self.pending[*user].map(|_| Sent {
-                    number,
-                    is_critical,
-                    is_counter,
-                    end: None,
-                }));
-            }
-            Note::Ended(user, outcome) => {
-                let Some(sent) = self.pending[*user].take().map(|at| &mut self.sent[at]) else {
-                    return Ok(());
-                };
-                sent.end = Some((*outcome, node));
-                if let Outcome::Done(place) = outcome {
-                    self.shown = self.shown.max(place + u64::from(!sent.is_counter));
-                }
-            }
-            Note::Reading(number) => self.reads.push((*number, self.shown)),
-            Note::Read(number, state) if !self.has_liars => {
-                let least = self
-                    .reads
-                    .iter()
-                    .position(|it| it.0 == *number)
-                    .map(|at| self.reads.swap_remove(at).1);
-                let length = state.list.len() as u64;
+            Note::Erased | Note::Lost | Note::Dismissed => self.gone.push(node),
+            Note::Asked(user, request) => self.pending[*user] = self.asked(now, request),
+            Note::Ended(user, outcome) => return self.ended(now, *user, node, *outcome),
+            Note::Reading(number) => _ = self.reads.insert(*number, self.shown),
+            Note::Read(number, state) if self.exception(false).is_none() => {
+                let least = self.reads.remove(number);
+                let length = state.head.length;
                 ensure(least.is_some_and(|it| it <= length), "M4", || {
                     format!("node {node} reads {length} commands, after {least:?} were shown")
                 })?;
@@ -85,48 +78,130 @@ impl Oracle {
         Ok(())
     }
 
-    pub(super) fn applied(&mut self, node: NodeId, state: &Ledger) -> Verdict {
-        let is_promised = |it: &(u64, bool)| it.1 || !self.has_liars;
-        let list = &state.list[..state.list.iter().rposition(is_promised).map_or(0, |it| it + 1)];
-        let shared = list.len().min(self.list.len());
-        ensure(list[..shared] == self.list[..shared], "M3", || {
-            format!("node {node} has {list:?}, and a member had {:?}", self.list)
-        })?;
-        for new in &list[shared..] {
-            if is_promised(new) {
-                ensure(!self.list.contains(new), "M1", || {
-                    format!("node {node} applies {new:?} twice")
-                })?;
-                let is_sent = self.sent.iter().rev().any(|it| (it.number, it.is_critical) == *new);
-                ensure(is_sent, "M2", || {
-                    format!("node {node} applies {new:?}, which no client has sent")
-                })?;
+    fn asked(&mut self, now: Instant, request: &Request<Command>) -> Option<Pending> {
+        let (Request::Normal(command) | Request::Anyway(command) | Request::Critical(command)) =
+            request
+        else {
+            return None;
+        };
+        let is_critical = matches!(request, Request::Critical(_));
+        match *command {
+            _ if self.exception(is_critical).is_some() => None,
+            Command::List(number, _)
+            | Command::ListNovel(Novel(number))
+            | Command::ListRisky(number)
+            | Command::Count(number) => {
+                let is_counter = matches!(command, Command::Count(_));
+                let sent =
+                    Sent { is_critical, is_counter, outcome: None, by: NodeId::ZERO, place: None };
+                self.sent.insert(number, sent);
+                Some(Pending::Numbered(number))
             }
-            self.list.push(*new);
+            Command::Acquire { millis, .. } => {
+                let usable = holder::Config::default().usable(Span::millis(millis.into()));
+                Some(Pending::Lease(now.after(usable)))
+            }
+            _ => None,
+        }
+    }
+
+    fn ended(
+        &mut self,
+        now: Instant,
+        user: usize,
+        by: NodeId,
+        outcome: Outcome<Response>,
+    ) -> Verdict {
+        match (self.pending[user].take(), outcome) {
+            (Some(Pending::Numbered(number)), _) => {
+                let sent = self.sent.get_mut(&number).expect("it was sent");
+                sent.outcome = Some(outcome);
+                sent.by = by;
+                if let (Outcome::Done(Response::Number(place)), false) = (outcome, sent.is_counter)
+                {
+                    self.shown = self.shown.max(place.saturating_add(1));
+                }
+            }
+            (Some(Pending::Lease(until)), Outcome::Done(Response::Number(1))) if until > now => {
+                self.holds_until[user] = until;
+                for (other, theirs) in self.holds_until.iter().enumerate() {
+                    ensure(other == user || *theirs <= now, "M10", || {
+                        let left = theirs.since(now).as_millis();
+                        format!(
+                            "client {user} has the lease, and client {other} for {left} ms more"
+                        )
+                    })?;
+                }
+            }
+            _ => {}
         }
         Ok(())
     }
 
-    /// Checks a state at the end of a run.
+    pub(super) fn applied(&mut self, node: NodeId, state: &Ledger) -> Verdict {
+        ensure(!state.has_failed(), "M3", || {
+            format!("node {node} goes on with a state that has failed")
+        })?;
+        let known = |it: &Listed| self.list.get(it.before.length as usize);
+        let promised = state.backwards().skip_while(|it| self.exception(it.is_critical).is_some());
+        let new = Vec::from_iter(promised.take_while(|it| known(it) != Some(it)));
+        for listed in new.into_iter().rev() {
+            let Listed { number, is_critical, .. } = listed;
+            let outcome = self.sent.get(&number).and_then(|it| it.outcome);
+            let is_refused = matches!(outcome, Some(Outcome::Refused(_)));
+            ensure(!is_refused || self.exception(is_critical).is_some(), "M2", || {
+                format!("node {node} applies {number}, which has ended as {outcome:?}")
+            })?;
+            let place = listed.before.length;
+            ensure(place == self.list.len() as u64, "M3", || {
+                let other = self.list.get(place as usize).map(|it| it.number);
+                format!("node {node} has command {number} at {place}, and a member had {other:?}")
+            })?;
+            self.list.push(listed);
+            if self.exception(is_critical).is_some() {
+                continue;
+            }
+            let sent = self.sent.get_mut(&number).filter(|it| it.is_critical == is_critical);
+            let Some(sent) = sent else {
+                return Err((
+                    "M2",
+                    format!("node {node} applies {number}, which no client has sent"),
+                ));
+            };
+            let is_first = sent.place.replace(place).is_none();
+            ensure(is_first, "M1", || format!("node {node} applies {number} twice"))?;
+        }
+        Ok(())
+    }
+
+    /// Why a change that this node has answered without a quorum need not be merged.
+    fn exception_for(&self, node: NodeId) -> Option<Exception> {
+        self.gone.contains(&node).then_some(Exception::OnlyCopyLost)
+    }
+
+    /// Checks a state at the end of a run. [`applied`](Self::applied) has seen it.
     pub(super) fn is_complete(&self, state: &Ledger) -> Verdict {
-        for &Sent { number, is_critical, is_counter, end } in &self.sent {
-            let place =
-                state.list.iter().position(|it| *it == (number, is_critical)).map(|it| it as u64);
+        for (number, sent) in &self.sent {
+            let Sent { is_counter, outcome, by, .. } = *sent;
+            let place = sent.place.filter(|it| *it < state.head.length);
             let count =
-                if is_counter { state.counters.count(&number) } else { place.is_some().into() };
-            let (holds, name) = match end {
+                if is_counter { state.document.count(number) } else { place.is_some().into() };
+            let (holds, name) = match outcome {
                 _ if count > 1 => (false, "M1"),
-                Some((Outcome::Refused(_), _)) => (count == 0, "M2"),
-                Some((Outcome::Done(at), _)) => {
-                    (count == 1 && (is_counter || place == Some(at)), "M3")
+                Some(Outcome::Refused(_)) => (count == 0, "M2"),
+                Some(Outcome::Done(Response::Number(took))) if is_counter => {
+                    (count as u64 == took, "M3")
                 }
-                Some((Outcome::Unmerged(_), by)) => (count == 1 || self.gone.contains(&by), "M5"),
-                Some((Outcome::Unknown, _)) | None => continue,
+                Some(Outcome::Done(Response::Number(at))) => (place == Some(at), "M3"),
+                Some(Outcome::Unmerged(Response::Number(took))) => {
+                    (count as u64 == took || self.exception_for(by).is_some(), "M5")
+                }
+                Some(Outcome::Unknown) | None => continue,
                 Some(_) => (false, "M3"),
             };
             ensure(holds, name, || {
                 format!(
-                    "command {number} ended as {end:?}, and has taken effect {count} times, at {place:?}"
+                    "command {number} ended as {outcome:?} at node {by}, and has taken effect {count} times, at {place:?}"
                 )
             })?;
         }

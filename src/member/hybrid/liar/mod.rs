@@ -11,13 +11,15 @@ use crate::group::Answer;
 use crate::id::NodeId;
 use crate::member::frames::{Fragments, Head};
 use crate::member::requests::Verdict;
+use crate::member::sandbox::Tamper;
 use crate::member::{Bytes, Config, Input, Output};
 use crate::rng::Rng;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use lies::{garble, pick};
 
-pub(in crate::member) struct Liar {
+/// Changes, drops, repeats and invents the messages of one member, and signs them with its key.
+pub struct Liar {
     forger: Forger,
     frame: usize,
     rng: Rng,
@@ -32,7 +34,9 @@ pub(in crate::member) struct Liar {
 }
 
 impl Liar {
-    pub(in crate::member) fn new(config: &Config, node: NodeId, seed: u64) -> Option<Self> {
+    /// The liar for this node. `None` if the group has no keys.
+    #[must_use]
+    pub fn new(config: &Config, node: NodeId, seed: u64) -> Option<Self> {
         let mut rng = Rng::new(seed);
         let (rarity, topics) = (1 << rng.below(6), rng.draw() | rng.draw());
         let (fragments, overheard) = Default::default();
@@ -45,56 +49,6 @@ impl Liar {
             fragments,
             overheard,
         })
-    }
-
-    /// What it does in the place of these outputs.
-    pub(in crate::member) fn step(
-        &mut self,
-        input: Input<'_>,
-        outputs: Vec<Output>,
-    ) -> Vec<Output> {
-        let mut all = Vec::new();
-        match input {
-            Input::Frame { from, bytes } => _ = self.overhear(0, from, bytes),
-            Input::Request { from: to, bytes } => {
-                // Before any correct member answers. Liars often choose the same.
-                let verdicts = [
-                    Verdict::Applied(Some(0_u64)),
-                    Verdict::Void,
-                    Verdict::Last(u64::MAX),
-                    Verdict::Last(0),
-                    Verdict::Said(Answer::Full),
-                ];
-                let answer = pick(&mut self.rng, &verdicts)
-                    .and_then(|it| self.forger.answer(bytes, &encoded(it)));
-                all.extend(
-                    answer
-                        .and_then(|it| Bytes::copy_of(&it))
-                        .map(|bytes| Output::Answer { to, bytes }),
-                );
-            }
-            _ => {}
-        }
-        for output in outputs {
-            match output {
-                Output::Send { to, bytes } => {
-                    let Some((head, message)) = self.overhear(1, to, &bytes) else { continue };
-                    for it in self.replace(to, message).into_iter().flatten() {
-                        head.frames(
-                            (self.frame, self.rng.draw()),
-                            &|sink| sink.put(&it),
-                            &mut |bytes| all.push(Output::Send { to, bytes }),
-                        );
-                    }
-                }
-                Output::Answer { to, mut bytes } if self.rng.below(self.rarity) == 0 => {
-                    garble(&mut bytes, &mut self.rng);
-                    all.push(Output::Answer { to, bytes });
-                }
-                other => all.push(other),
-            }
-        }
-        all
     }
 
     /// The message that a frame completes.
@@ -110,7 +64,7 @@ impl Liar {
         Some((head, message))
     }
 
-    fn replace(&mut self, to: NodeId, message: Vec<u8>) -> [Option<Vec<u8>>; 2] {
+    fn lies_for(&mut self, to: NodeId, message: Vec<u8>) -> [Option<Vec<u8>>; 2] {
         let is_meant = lies::topic_of(&message).is_some_and(|it| self.topics >> it & 1 == 1);
         if !lies::is_rare(&message) && (!is_meant || self.rng.below(self.rarity) > 0) {
             return [Some(message), None];
@@ -124,5 +78,54 @@ impl Liar {
             _ => lie = self.forger.falsify(to, &lie, &mut self.rng).unwrap_or(lie),
         }
         [self.forger.message(&lie).or(Some(lie)), Some(message).filter(|_| self.rng.below(3) == 0)]
+    }
+}
+
+impl Tamper for Liar {
+    /// It answers a signed request before any correct member does. Liars often choose the same answer.
+    fn hear(&mut self, input: Input<'_>) -> Vec<Output> {
+        let (to, request) = match input {
+            Input::Request { from, bytes } => (from, bytes),
+            Input::Frame { from, bytes } => {
+                self.overhear(0, from, bytes);
+                return Vec::new();
+            }
+            _ => return Vec::new(),
+        };
+        let verdicts = [
+            Verdict::Applied(Some(0_u64)),
+            Verdict::Void,
+            Verdict::Last(u64::MAX),
+            Verdict::Last(0),
+            Verdict::Said(Answer::Full),
+        ];
+        let verdict = pick(&mut self.rng, &verdicts);
+        let answer = verdict.and_then(|it| self.forger.answer(request, &encoded(it)));
+        let bytes = answer.and_then(|it| Bytes::copy_of(&it));
+        bytes.map(|bytes| Output::Answer { to, bytes }).into_iter().collect()
+    }
+
+    fn replace(&mut self, output: Output) -> Vec<Output> {
+        let mut all = Vec::new();
+        match output {
+            Output::Send { to, bytes } => {
+                let Some((head, message)) = self.overhear(1, to, &bytes) else { return all };
+                for it in self.lies_for(to, message).into_iter().flatten() {
+                    head.frames(
+                        (self.frame, self.rng.draw()),
+                        &|sink| sink.put(&it),
+                        &mut |bytes| {
+                            all.push(Output::Send { to, bytes });
+                        },
+                    );
+                }
+            }
+            Output::Answer { to, mut bytes } if self.rng.below(self.rarity) == 0 => {
+                garble(&mut bytes, &mut self.rng);
+                all.push(Output::Answer { to, bytes });
+            }
+            other => all.push(other),
+        }
+        all
     }
 }

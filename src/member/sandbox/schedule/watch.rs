@@ -1,5 +1,6 @@
 //! What a [schedule](super::Schedule) sees, and the guarantees that hold for any state machine.
 
+use super::super::Setting;
 use crate::id::NodeId;
 use crate::member::client::{Outcome, Request};
 use crate::member::{Output, RecoverError, State, Status};
@@ -17,6 +18,7 @@ pub type Finding = (&'static str, String);
 /// Something that has happened at a node. Notes about clients or the whole group have the node zero.
 #[derive(Clone, Debug)]
 #[expect(missing_docs, reason = "the names say it")]
+#[allow(clippy::large_enum_variant, reason = "without an allocator, bytes must be inline")]
 pub enum Note<S: State> {
     Stepped,
     Ticked {
@@ -32,6 +34,11 @@ pub enum Note<S: State> {
     Lies,
     /// Its files are gone.
     Erased,
+    /// It is switched off, or its disk hangs, for good.
+    Lost,
+    /// It starts with this release of the state machine from now on.
+    Release(u32),
+    ClockSet(Setting),
     /// The group is asked to remove it.
     Dismissed,
     /// A request of the client at this place.
@@ -44,11 +51,31 @@ pub enum Note<S: State> {
     Stuck(String),
 }
 
+/// What a schedule wants of a command. An observer that has no such command supplies any.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Purpose {
+    /// Nothing special.
+    Any,
+    /// A member without a quorum may apply it.
+    Mergeable,
+    /// It acquires the lease.
+    Lease {
+        /// The place of the client.
+        holder: usize,
+    },
+    /// The first release of the state machine cannot decode it, or fails at it.
+    SecondRelease,
+    /// It makes a snapshot longer.
+    Grow,
+    /// It undoes all of that.
+    Shrink,
+}
+
 /// Supplies the commands of a schedule, and judges what comes of them.
 #[expect(clippy::missing_errors_doc, reason = "each is a violated guarantee")]
 pub trait Observer<S: State> {
-    /// A command. If `may_diverge`, a member without a quorum may get it.
-    fn command(&mut self, choice: u8, may_diverge: bool) -> Option<S::Command>;
+    /// A command.
+    fn command(&mut self, purpose: Purpose, choice: u8) -> Option<S::Command>;
     /// Something has happened.
     fn note(&mut self, _: Instant, _: NodeId, _: &Note<S>) -> Result<(), Finding> {
         Ok(())
@@ -64,8 +91,10 @@ pub trait Observer<S: State> {
 /// Checks that correct members keep running.
 #[derive(Default)]
 pub struct Watch {
-    /// The liars, and the nodes that have lost their files.
+    /// The liars, and the nodes that are lost or have lost their files.
     pub(super) faulty: BTreeSet<NodeId>,
+    /// The nodes with the first release. They may stop until they have the second.
+    outdated: BTreeSet<NodeId>,
     dismissed: BTreeSet<NodeId>,
     ticks: BTreeMap<NodeId, u32>,
 }
@@ -78,10 +107,14 @@ impl Watch {
     pub fn note<S: State>(&mut self, node: NodeId, seen: &Note<S>) -> Result<(), Finding> {
         let fail = |name, what: &str| Err((name, format!("node {node} {what}")));
         match seen {
-            Note::Lies | Note::Erased => _ = self.faulty.insert(node),
+            Note::Lies | Note::Erased | Note::Lost => _ = self.faulty.insert(node),
+            Note::Release(1) => _ = self.outdated.insert(node),
+            Note::Release(_) => _ = self.outdated.remove(&node),
             Note::Dismissed => _ = self.dismissed.insert(node),
             Note::Stuck(what) => return Err(("M9", format!("after the faults, {what}"))),
             _ if self.faulty.contains(&node) => {}
+            Note::Started(Err(_)) | Note::Output(Output::Status(Status::Stopped(_)))
+                if self.outdated.contains(&node) => {}
             Note::Started(Err(error)) => return fail("M6", &format!("cannot start: {error}")),
             Note::Output(Output::Status(Status::Stopped(why))) => {
                 return fail("M6", &format!("stops: {why:?}"));

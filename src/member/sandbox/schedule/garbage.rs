@@ -1,6 +1,7 @@
 //! Feeds a fuzzer's bytes to members and clients, alone or within real datagrams and files. They get valid heads, checksums and proofs.
 
-use super::{Disk, Route, SandboxKeys, Schedule};
+use super::super::{Disk, Route, SandboxKeys};
+use super::Schedule;
 use crate::codec::{Codec, Sink, take};
 use crate::member::frames::{Checksum, Head};
 use crate::member::hybrid::liar::{Forger, encoded};
@@ -109,11 +110,13 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
     fn forge_datagram(&mut self, moments: u8, nth: usize, patch: Patch<'_>) -> Option<()> {
         let end = self.group.now.mono.after(Span::millis(100));
         (0..moments).for_each(|_| self.group.advance(end));
+        let now = self.group.now.mono;
         let flights = &mut self.group.flights;
         let key = *flights.keys().nth(nth.checked_rem(flights.len())?)?;
         let (route, real) = flights.remove(&key)?;
         let (Route::Frame(host, _) | Route::Request(_, host) | Route::Answer(host, _)) = route;
-        let (forger, mut rest) = (Forger::new(&self.group.config, self.node_at(host)), &*real);
+        let (forger, mut rest) =
+            (Forger::new(&self.group.config, self.group.node_at(host)), &*real);
         let bytes = match route {
             _ if patch.is_raw() => patch.apply(rest),
             Route::Frame(..) => {
@@ -123,15 +126,16 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
                 return head.frames(
                     (self.group.config.frame, 0),
                     &|sink| sink.put(&it),
-                    &mut |it| self.group.send(route, &it),
+                    &mut |it| self.group.send(route, &it, now),
                 );
             }
             // A client believes only what several members have signed.
             Route::Request(user, _) if patch.how >= 192 => {
                 return (0..self.group.hosts.len()).try_for_each(|at| {
-                    let answer = Forger::new(&self.group.config, self.node_at(at))?
+                    let answer = Forger::new(&self.group.config, self.group.node_at(at))?
                         .answer(rest, patch.bytes)?;
-                    Bytes::copy_of(&answer).map(|it| self.group.send(Route::Answer(at, user), &it))
+                    Bytes::copy_of(&answer)
+                        .map(|it| self.group.send(Route::Answer(at, user), &it, now))
                 });
             }
             Route::Request(..) => {
