@@ -1,5 +1,8 @@
 //! A member that goes on without a quorum: [`Degraded`] with its records, its clients and its merges.
 
+#[cfg(feature = "__simulator")]
+pub(super) mod view;
+
 use super::config::require;
 use super::encoded::{Command, Encoded, LongBytes};
 use super::frames::{Checksum, Encoding, Fragment};

@@ -5,6 +5,8 @@ mod links;
 mod messages;
 mod recovery;
 mod roster;
+#[cfg(feature = "__simulator")]
+pub(super) mod tap;
 
 use super::encoded::{Command, Encoded};
 use super::frames::{Encoding, Fragment, Fragments};

@@ -15,6 +15,8 @@ mod user;
 
 #[cfg(feature = "__simulator")]
 pub use super::hybrid::liar::{Liar, false_notes, false_points};
+#[cfg(feature = "__simulator")]
+pub use super::{merging::view::Inside, raft::tap::Tap};
 pub use conditions::{
     Backlog, Clock, Conditions, Exception, Families, Family, Link, Processor, Setting, Work, scaled,
 };

@@ -19,7 +19,7 @@ situations! {
         Repeated = "requests repeated",
         Full = "changes refused because a member had taken too many, or for too long",
         Refused = "commands refused because they need a quorum",
-        Merged = "merge commands submitted",
+        Merged = "merge commands that the log applied",
         Healed = "runs in which everything was merged in the end",
     }
 }
@@ -34,7 +34,7 @@ situations! {
         LossyMerge = "the same, over links that lose a tenth",
         Forgotten = "parts from a sender that had forgotten removals",
         Restored = "members that started with changes on their disks",
-        DiskFull = "records that waited because the disk was full",
+        DiskHangs = "changes that waited because the disk hung",
         WrongClock = "texts written without a quorum by a clock that was seconds or hours off",
         DocumentFull = "changes refused because the document was full",
         Forged = "merge commands with the highest timestamp",

@@ -2,8 +2,8 @@
 //!
 //! | name | guarantee |
 //! |---|---|
-//! | P1 | no answered change is lost, unless all disks that had it were; a process, and the log, apply a request once and always give it the same answer |
-//! | P2 | replicas that have applied the same entries have equal states |
+//! | P1 | no answered change is lost, unless all disks that had it were; a request takes effect at most once, and as its client reports; a process that has applied it keeps its answer |
+//! | P2 | replicas that have applied the same entries have equal states, and no member stops |
 //! | P3 | every state, of the log or of a member's copy, shows what the [model](super::model) makes of the changes that it has seen |
 //! | P4 | a member never goes back to an older state, and without a quorum it shows all changes that it has answered without one |
 //! | P5 | after the faults, all changes are merged, with bounded time and traffic and while others go on writing; then no more messages are sent |
@@ -11,18 +11,20 @@
 //! | P7 | a change is refused only if it makes a full document larger, or a counter overflow; a refusal changes nothing |
 
 use super::coverage::{Limit, Marks};
-use super::member::Process;
 use super::model::{Model, name_of, nearest, overflows};
 use super::settings::Settings;
+use super::site::Member;
 use super::traced::Made;
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::{Verdict, ensure};
+use quorate::__private::sandbox::Inside;
+use quorate::StateMachine;
 use quorate::crdt::{Actor, Document, Dot, Error, VersionVector};
 use quorate::data::{Command, Data, Place, Response, Text};
 use quorate::group::Mergeable;
-use quorate::id::{ClientId, Index};
+use quorate::id::Index;
 use quorate::lease::Name;
-use quorate::{Refused, StateMachine};
+use quorate::member::client::{Outcome, Refusal};
 use quorate_host::sorted::{SortedMap, SortedSet};
 
 /// How many messages about changes, and how many bytes, it may take to merge them, for each pair of members.
@@ -35,8 +37,37 @@ pub(super) enum Taker {
     Alone { at: usize, boot: u64 },
 }
 
-/// A client, and the number of its request.
-pub(super) type Request = (ClientId, u64);
+/// The number of a request among those of all clients.
+pub(super) type Request = u64;
+
+/// What has become of a request.
+#[derive(Clone, Copy, Debug)]
+struct Effect {
+    by: Taker,
+    response: Response,
+    dot: Option<Dot>,
+}
+
+/// What a member shows after a step.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Shown<'a> {
+    /// Its copy if it has one, or else the state of its log.
+    pub(super) state: &'a Data,
+    pub(super) has_copy: bool,
+    pub(super) has_leader: bool,
+    pub(super) is_degraded: bool,
+}
+
+impl<'a> Shown<'a> {
+    pub(super) fn by(member: &'a Member) -> Self {
+        Self {
+            state: &member.unmerged().unwrap_or(member.state()).data,
+            has_copy: member.unmerged().is_some(),
+            has_leader: Inside::of(member).raft.leader().is_some(),
+            is_degraded: member.is_degraded(),
+        }
+    }
+}
 
 /// What a member has shown, and what it has taken without a quorum.
 #[derive(Default, Debug)]
@@ -50,15 +81,16 @@ struct Watched {
 pub(super) struct Oracle {
     settings: Settings,
     model: Model,
-    /// The response to each request, and its change.
-    applied: SortedMap<(Request, Taker), (Response, Option<Dot>)>,
+    applied: SortedMap<Request, Effect>,
+    /// The requests of which a client has reported that they have no effect.
+    void: SortedSet<Request>,
     /// The changes of each actor, in order.
     changes: SortedMap<Actor, Vec<Dot>>,
     /// The last change of each actor that must not be lost. A state that contains it contains the actor's earlier ones.
     promised: SortedMap<Actor, Dot>,
     /// The hash of the state at each index of the log.
     states: SortedMap<Index, u64>,
-    /// The changes in the newest of these states.
+    /// The changes that the log contains.
     committed: VersionVector,
     /// The hashes of the documents that were compared with the model.
     compared: SortedSet<u64>,
@@ -78,6 +110,7 @@ impl Oracle {
             settings,
             model: Model::default(),
             applied: SortedMap::new(),
+            void: SortedSet::new(),
             changes: SortedMap::new(),
             promised: SortedMap::new(),
             states: SortedMap::new(),
@@ -91,8 +124,14 @@ impl Oracle {
 
     /// A request was applied, at this civil time in milliseconds.
     pub(super) fn made(&mut self, request: Request, by: Taker, made: &Made, time: u64) -> Verdict {
-        let is_first = self.applied.insert((request, by), (made.response, made.dot)).is_none();
-        ensure(is_first, "P1", || format!("{by:?} applies {request:?} twice"))?;
+        let earlier =
+            self.applied.insert(request, Effect { by, response: made.response, dot: made.dot });
+        ensure(earlier.is_none(), "P1", || {
+            format!("{by:?} applies request {request} after {earlier:?}")
+        })?;
+        ensure(!self.void.contains(&request), "P1", || {
+            format!("{by:?} applies the refused request {request}")
+        })?;
         let Some(name) = name_of(&made.command) else { return Ok(()) };
         if let Response::Refused(why) = made.response {
             return self.refused(name, made, why);
@@ -135,26 +174,58 @@ impl Oracle {
         ensure(is_needed && made.dot.is_none(), "P7", || format!("it is refused: {made:?}"))
     }
 
-    /// Whether this request was applied.
-    pub(super) fn has_applied(&self, request: Request, by: Taker) -> bool {
-        self.applied.contains_key(&(request, by))
+    /// Who has applied this request.
+    pub(super) fn taker_of(&self, request: Request) -> Option<Taker> {
+        self.applied.get(&request).map(|it| it.by)
     }
 
-    /// A client is sent an answer.
-    pub(super) fn answered(&mut self, request: Request, by: Taker, response: Response) -> Verdict {
-        let applied = self.applied.get(&(request, by)).copied();
-        if let Some((_, Some(dot))) = applied {
-            let promised = self.promised.entry(dot.actor).or_insert(dot);
-            *promised = dot.max(*promised);
+    /// A client reports the outcome of a request.
+    pub(super) fn ended(&mut self, request: Request, outcome: Outcome<Response>) -> Verdict {
+        let effect = self.applied.get(&request).copied();
+        let is_true = match (outcome, effect) {
+            (Outcome::Unknown, _) => return Ok(()),
+            (Outcome::Refused(Refusal::Unavailable | Refusal::NoQuorum), None) => {
+                self.void.insert(request);
+                true
+            }
+            (Outcome::Done(response), Some(it)) => it.response == response && it.by == Taker::Log,
+            (Outcome::Unmerged(response), Some(it)) => {
+                it.response == response && it.by != Taker::Log
+            }
+            _ => false,
+        };
+        ensure(is_true, "P1", || {
+            format!("request {request} ends with {outcome:?} after {effect:?}")
+        })?;
+        let Some(dot) = effect.and_then(|it| it.dot) else { return Ok(()) };
+        // An answer may arrive after its member has crashed.
+        ensure(self.changes[&dot.actor].contains(&dot), "P1", || {
+            format!("a crash has undone the answered change {dot:?}")
+        })?;
+        let promised = self.promised.entry(dot.actor).or_insert(dot);
+        *promised = dot.max(*promised);
+        Ok(())
+    }
+
+    /// A request has ended before its timeout, and the process that has applied it without a quorum still runs.
+    pub(super) fn remembers(at: usize, outcome: Outcome<Response>) -> Verdict {
+        let has_answer = matches!(outcome, Outcome::Unmerged(_));
+        ensure(has_answer, "P1", || format!("n{at} has no answer any more: {outcome:?}"))
+    }
+
+    /// A member has answered this request without a quorum, and has these changes on its disk.
+    pub(super) fn has_stored(&self, request: Request, stored: Option<&VersionVector>) -> Verdict {
+        let Some(dot) = self.applied.get(&request).and_then(|it| it.dot) else { return Ok(()) };
+        let is_durable = stored.into_iter().chain([&self.committed]).any(|it| it.has(dot));
+        ensure(is_durable, "P1", || format!("the answered change {dot:?} is on no disk yet"))
+    }
+
+    /// The log contains these changes now.
+    pub(super) fn commits(&mut self, seen: VersionVector) {
+        if seen.iter().count() < self.committed.iter().count() {
+            self.marks.reach(Limit::Retired);
         }
-        ensure(applied.is_some_and(|it| it.0 == response), "P1", || {
-            format!("{by:?} answers {request:?} with {response:?}, and has applied {applied:?}")
-        })
-    }
-
-    /// A process was asked again for a request that it has applied.
-    pub(super) fn repeats(at: usize, result: Result<(), Refused>) -> Verdict {
-        ensure(result.is_ok(), "P1", || format!("n{at} has no answer any more: {result:?}"))
+        self.committed = seen;
     }
 
     /// A member has applied the log up to this index.
@@ -162,12 +233,6 @@ impl Oracle {
         let mut bytes = Vec::new();
         state.snapshot(&mut bytes).expect("a vector takes any number of bytes");
         let hash = fold(0, &bytes);
-        if self.states.last_key_value().is_none_or(|it| *it.0 < index) {
-            if state.document().seen().iter().count() < self.committed.iter().count() {
-                self.marks.reach(Limit::Retired);
-            }
-            self.committed.clone_from(state.document().seen());
-        }
         let known = *self.states.entry(index).or_insert(hash);
         ensure(known == hash, "P2", || format!("n{at} has another state at {index}"))?;
         self.shows(at, state)
@@ -216,32 +281,30 @@ impl Oracle {
         });
     }
 
-    /// A member sends a message about changes.
+    /// A message about changes travels.
     pub(super) fn sent(&mut self, bytes: usize) {
         self.traffic = (self.traffic.0 + 1, self.traffic.1 + bytes as u64);
     }
 
     /// A member, which changes documents as this actor, has taken a step.
-    pub(super) fn stepped(&mut self, at: usize, me: Actor, now: u64, process: &Process) -> Verdict {
+    pub(super) fn stepped(&mut self, at: usize, me: Actor, now: u64, shown: Shown<'_>) -> Verdict {
         let watched = self.watched.entry(at).or_default();
-        watched.no_quorum_since = match process.replica.raft().leader() {
-            Some(_) => None,
-            None => watched.no_quorum_since.or(Some(now)),
-        };
-        if process.degraded.state().is_none() {
+        watched.no_quorum_since =
+            watched.no_quorum_since.or(Some(now)).filter(|_| !shown.has_leader);
+        if !shown.has_copy {
             watched.taken = 0;
         }
-        let seen = process.shown().document().seen();
+        let seen = shown.state.document().seen();
         if *seen != watched.shown {
             let goes_back = self.lacks(seen, &self.watched[&at].shown);
             ensure(!goes_back, "P4", || format!("n{at} shows an older state than before"))?;
             self.watched.entry(at).or_default().shown.clone_from(seen);
         }
-        let answered = self.promised.get(&me).filter(|_| process.degraded.is_degraded());
+        let answered = self.promised.get(&me).filter(|_| shown.is_degraded);
         ensure(answered.is_none_or(|it| seen.has(*it)), "P4", || {
             format!("n{at} has answered {answered:?}, and does not show it")
         })?;
-        self.shows(at, process.shown())
+        self.shows(at, shown.state)
     }
 
     /// Whether a state lacks one of these changes.
@@ -252,22 +315,26 @@ impl Oracle {
         })
     }
 
-    /// A member has accepted a change without a quorum.
-    pub(super) fn accepts(&mut self, at: usize, now: u64, command: &Command) -> Verdict {
+    /// A member has applied a command of so many bytes without a quorum.
+    pub(super) fn accepts(
+        &mut self,
+        at: usize,
+        now: u64,
+        command: &Command,
+        bytes: usize,
+    ) -> Verdict {
+        ensure(name_of(command).is_some(), "P6", || {
+            format!("n{at} takes a command that needs a quorum")
+        })?;
         let watched = self.watched.entry(at).or_default();
         let (config, since, taken) =
             (self.settings.config(), watched.no_quorum_since, watched.taken);
-        watched.taken += Data::weight(command) as usize;
+        watched.taken += bytes;
         let begin = since.map(|it| it + config.after.as_micros());
         let is_time = begin.is_some_and(|it| (it..it + config.longest.as_micros()).contains(&now));
         ensure(is_time && taken < config.bytes, "P6", || {
             format!("n{at} takes a change at {now} after {taken} bytes; no quorum since {since:?}")
         })
-    }
-
-    /// A member was asked to apply a command alone that needs a quorum.
-    pub(super) fn refuses(at: usize, result: Result<(), Refused>) -> Verdict {
-        ensure(result.is_err(), "P6", || format!("n{at} takes a command that needs a quorum"))
     }
 
     /// So many members have merged all changes.

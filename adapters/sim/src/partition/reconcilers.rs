@@ -9,8 +9,7 @@
 use super::coverage::{Limit, Marks};
 use super::oracle::{Oracle, Taker};
 use super::settings::Settings;
-use super::step::bytes_of;
-use super::traced::Made;
+use super::traced::{Made, bytes_of};
 use super::workload;
 use crate::choices::Choices;
 use crate::fuzz::{Input, Outcome};
@@ -22,7 +21,8 @@ use quorate::codec::decode_all;
 use quorate::crdt::Document;
 use quorate::data::{Data, Place, Text};
 use quorate::group::Mergeable;
-use quorate::id::{ClientId, Members, Slot};
+use quorate::id::{Members, Slot};
+use quorate::member::client;
 use quorate::reconcile::{self, Message, Output, Reconciler};
 use quorate::time::Now;
 use std::collections::VecDeque;
@@ -34,6 +34,8 @@ const AWAY: usize = REPLICAS - 1;
 const CHOICES: usize = 600;
 /// How many names a large document has.
 const MANY_NAMES: u64 = 100;
+/// The bytes of a part in most runs with such a document.
+const SMALLEST_PART: usize = 150;
 /// How long a message takes after the faults, in microseconds.
 const LATENCY: u64 = 2_000;
 /// A transfer may take so many intervals, and one more for each part that the documents would fill.
@@ -66,6 +68,11 @@ fn reconciler(settings: Settings, at: usize, of: Document<Place, Text>) -> Recon
     Reconciler::new(settings.config().exchange, peers, of)
 }
 
+/// Whether a run has one of the conditions that make a transfer long: one in two, and seven in eight with a large document.
+fn is_hard(settings: Settings, choices: &mut Choices) -> bool {
+    choices.below(if settings.names == MANY_NAMES { 8 } else { 2 }) > 0
+}
+
 impl Replicas {
     pub(super) fn new(mut choices: Choices, has_liar: bool, event_log: Option<String>) -> Self {
         let mut settings =
@@ -73,11 +80,16 @@ impl Replicas {
         // A long transfer ends only if its sender remembers the removals that it makes between two parts.
         if settings.history.is_none_or(|it| it >= 40) && choices.below(4) == 0 {
             settings.names = MANY_NAMES;
+            if is_hard(settings, &mut choices) {
+                settings.part = SMALLEST_PART;
+                settings.room = None;
+            }
         }
         let empty = |at| reconciler(settings, at, settings.first_state().document().clone());
         let mut world = World::new(choices, false);
         world.event_log = event_log;
-        world.splits.isolated.extend((world.rng.below(2) == 0).then_some(AWAY));
+        let is_away = is_hard(settings, &mut world.rng);
+        world.splits.isolated.extend(is_away.then_some(AWAY));
         world.network.lost = world.rng.pick([0, 100]);
         Self {
             settings,
@@ -136,7 +148,8 @@ impl Replicas {
     /// Each replica gets everything that another one has now.
     fn require_transfer(&mut self) -> Verdict {
         self.world.log(|| "the faults end".to_owned());
-        let (is_busy, is_restored) = (self.below(2) == 0, self.below(2) == 0);
+        let is_busy = is_hard(self.settings, &mut self.world.rng);
+        let is_restored = self.below(2) == 0;
         if is_restored {
             (0..REPLICAS).try_for_each(|at| self.restart(at))?;
         }
@@ -222,9 +235,8 @@ impl Replicas {
             return Ok(());
         }
         self.requests += 1;
-        let (request, by) = ((ClientId::new(1), self.requests), Taker::Alone { at, boot: 0 });
-        self.oracle.made(request, by, &made, time)?;
-        self.oracle.answered(request, by, made.response)?;
+        self.oracle.made(self.requests, Taker::Alone { at, boot: 0 }, &made, time)?;
+        self.oracle.ended(self.requests, client::Outcome::Unmerged(made.response))?;
         self.check(at)
     }
 

@@ -1,21 +1,21 @@
 use super::coverage::Marks;
-use super::group::DegradedGroup;
-use super::member::Tenure;
-use super::oracle::{Oracle, Request, Taker};
+use super::oracle::{Oracle, Shown, Taker};
 use super::reconcilers::Replicas;
 use super::run;
 use super::settings::Settings;
+use super::site::Site;
 use super::traced::Made;
-use super::workload::{name, text};
+use super::workload::{forged_merge, name, text};
 use crate::__private::{few_or_all, is_thorough};
 use crate::choices::Choices;
 use crate::swarm::oracle::{Verdict, Violation};
-use crate::world::Delay;
+use quorate::__private::sandbox::Disk;
 use quorate::crdt::{Actor, Error};
 use quorate::data::{Command, Data, Response};
-use quorate::group::{Degraded, Mergeable};
-use quorate::id::{ClientId, Index};
-use quorate::{Refused, hlc::Stamp};
+use quorate::group::Mergeable;
+use quorate::hlc::Stamp;
+use quorate::id::{Index, NodeId};
+use quorate::member::client::{Outcome, Refusal};
 
 /// The guarantee that was violated.
 fn violated(verdict: Verdict) -> &'static str {
@@ -46,10 +46,6 @@ const fn taker(at: usize) -> Taker {
     Taker::Alone { at, boot: 1 }
 }
 
-const fn request(sequence: u64) -> Request {
-    (ClientId::new(1), sequence)
-}
-
 /// An oracle, and the states of two members.
 struct Pair(Oracle, [Data; 2]);
 
@@ -69,8 +65,8 @@ impl Pair {
             command: asked.clone(),
             ..Made::alone(&mut self.1[at], at as u64, millis, applied)
         };
-        self.0.made(request(millis), taker(at), &made, millis)?;
-        self.0.answered(request(millis), taker(at), made.response)
+        self.0.made(millis, taker(at), &made, millis)?;
+        self.0.ended(millis, Outcome::Unmerged(made.response))
     }
 
     /// Both get the changes of the other.
@@ -84,33 +80,32 @@ impl Pair {
 }
 
 /// A group that has been split into these sides, none of which has a quorum.
-fn split(sides: &[u64]) -> Result<DegradedGroup, Violation> {
-    let mut group = DegradedGroup::new(Settings::PLAIN, Choices::new(1), sides.len(), false);
-    group.begin()?;
-    group.world.splits.sides = sides.iter().copied().enumerate().collect();
-    group.run(1_500_000)?;
-    Ok(group)
+fn split(sides: &[u64]) -> Result<Site, Violation> {
+    let mut site = Site::new(Settings::PLAIN, Choices::new(1), sides.len(), false);
+    site.found()?;
+    sides.iter().enumerate().for_each(|(at, side)| site.set_side(at, *side));
+    site.run(1_500_000)?;
+    Ok(site)
+}
+
+fn actor(site: &Site, at: usize) -> Actor {
+    site.seats[at].last.actor.expect("it has a log")
 }
 
 #[test]
 fn a_change_travels_only_once_it_is_durable() -> Verdict {
-    let mut group = split(&[0, 0, 1, 1, 2])?;
-    group.world.disk = Delay::around(1_000_000);
-    let knows = |group: &DegradedGroup, at: usize| {
-        let document = group.all[at].process.as_ref().and_then(|it| it.degraded.document());
-        document.is_some_and(|it| it.seen().of(group.all[0].actor()) > Stamp::ZERO)
+    let mut site = split(&[0, 0, 1, 1, 2])?;
+    site.seats[0].hangs_until = site.now() + 1_000_000;
+    let knows = |site: &Site, at: usize| {
+        let copy = site.member(at).and_then(|it| it.unmerged());
+        copy.is_some_and(|it| it.document().seen().of(actor(site, 0)) > Stamp::ZERO)
     };
-    for _ in 0..100 {
-        if knows(&group, 0) {
-            break;
-        }
-        group.call(0, true)?;
-        group.run(1_000)?;
-    }
-    group.run(400_000)?;
-    assert!(group.all[0].disk.document.is_none() && !knows(&group, 1), "the disk is slow");
-    group.run(6_000_000)?;
-    assert!(group.all[0].disk.document.is_some() && knows(&group, 1), "both members have it");
+    site.call(0)?;
+    site.run(400_000)?;
+    assert!(knows(&site, 0), "the member has taken the change");
+    assert!(site.stored(0)?.is_none() && !knows(&site, 1), "the disk is slow");
+    site.run(6_000_000)?;
+    assert!(site.stored(0)?.is_some() && knows(&site, 1), "both members have it");
     Ok(())
 }
 
@@ -129,11 +124,35 @@ fn a_lost_change_violates_p1_unless_all_its_disks_are_lost() -> Verdict {
 fn an_answer_that_differs_from_what_was_applied_violates_p1() -> Verdict {
     let mut pair = Pair::new();
     pair.answers(0, 1, &add(1))?;
-    assert_eq!(violated(pair.0.answered(request(1), taker(0), Response::Count(2))), "P1");
-    assert_eq!(violated(Oracle::repeats(0, Err(Refused::NotLeader { leader: None }))), "P1");
+    assert_eq!(violated(pair.0.ended(1, Outcome::Unmerged(Response::Count(2)))), "P1");
+    assert_eq!(violated(pair.0.ended(1, Outcome::Done(Response::Count(1)))), "P1", "no log has it");
+    assert_eq!(violated(Oracle::remembers(0, Outcome::Unknown)), "P1");
     assert_eq!(violated(pair.answers(0, 1, &add(1))), "P1", "it applies the request twice");
     let nothing = Made { dot: None, ..Made::alone(&mut pair.1[1], 1, 3, &insert()) };
-    assert_eq!(violated(pair.0.made(request(3), taker(1), &nothing, 3)), "P1", "it does nothing");
+    assert_eq!(violated(pair.0.made(3, taker(1), &nothing, 3)), "P1", "it does nothing");
+    Ok(())
+}
+
+#[test]
+fn a_refused_request_that_takes_effect_violates_p1() -> Verdict {
+    let mut pair = Pair::new();
+    let refused = Outcome::Refused(Refusal::NoQuorum);
+    pair.answers(0, 1, &add(1))?;
+    assert_eq!(violated(pair.0.ended(1, refused)), "P1", "before the refusal");
+    pair.0.ended(2, refused)?;
+    assert_eq!(violated(pair.answers(0, 2, &add(1))), "P1", "after the refusal");
+    Ok(())
+}
+
+#[test]
+fn an_answer_for_a_change_that_a_crash_has_undone_violates_p1() -> Verdict {
+    let mut pair = Pair::new();
+    let made = Made::alone(&mut pair.1[0], 0, 1, &add(1));
+    pair.0.made(1, taker(0), &made, 1)?;
+    pair.0.has_stored(1, Some(pair.1[0].document().seen()))?;
+    assert_eq!(violated(pair.0.has_stored(1, None)), "P1", "a crash would undo it");
+    pair.0.crashed(Actor::of(made.at), None);
+    assert_eq!(violated(pair.0.ended(1, Outcome::Unmerged(made.response))), "P1");
     Ok(())
 }
 
@@ -190,27 +209,27 @@ fn an_earlier_text_that_counts_violates_p3() -> Verdict {
     let mut pair = Pair::new();
     pair.answers(0, 10, &write("later"))?;
     let made = Made::alone(&mut pair.1[1], 1, 20, &write("earlier"));
-    pair.0.made(request(1), taker(1), &made, 5)?;
+    pair.0.made(1, taker(1), &made, 5)?;
     assert_eq!(violated(pair.merge()), "P3");
     Ok(())
 }
 
 #[test]
 fn a_member_that_hides_its_changes_violates_p4() -> Verdict {
-    let mut group = split(&[0, 1, 2])?;
-    group.run(1_000_000)?;
+    let mut site = split(&[0, 1, 2])?;
     for _ in 0..3 {
-        group.call(0, true)?;
-        group.run(10_000)?;
+        site.call(0)?;
+        site.run(10_000)?;
     }
-    let (me, now) = (group.all[0].actor(), group.world.now);
-    let (first, others) = group.all.split_at_mut(1);
-    let process = first[0].process.as_mut().expect("it runs");
-    group.oracle.stepped(0, me, now, process)?;
-    let other = others[0].process.as_ref().expect("it runs");
-    assert_eq!(violated(group.oracle.stepped(1, me, now, other)), "P4", "it lacks its change");
-    process.degraded = Degraded::new(Settings::PLAIN.config(), me);
-    assert_eq!(violated(group.oracle.stepped(0, Actor::LOG, now, process)), "P4", "it goes back");
+    let me = actor(&site, 0);
+    let now = site.now();
+    let [first, other] = [0, 1].map(|at| site.sandbox.hosts[at].member.as_ref().expect("it runs"));
+    site.oracle.stepped(0, me, now, Shown::by(first))?;
+    let verdict = site.oracle.stepped(1, me, now, Shown::by(other));
+    assert_eq!(violated(verdict), "P4", "it lacks its change");
+    let without_copy = Shown { state: &first.state().data, ..Shown::by(first) };
+    let verdict = site.oracle.stepped(0, Actor::LOG, now, without_copy);
+    assert_eq!(violated(verdict), "P4", "it goes back");
     Ok(())
 }
 
@@ -220,12 +239,12 @@ fn too_much_traffic_and_no_end_violate_p5() -> Verdict {
     oracle.merged(3)?;
     oracle.sent(10_000_000);
     assert_eq!(violated(oracle.merged(3)), "P5");
-    let mut group = split(&[0, 1, 2])?;
-    for at in 0..2 {
-        group.crash(at);
-        group.all[at].tenure = Tenure::Lost;
-    }
-    assert_eq!(violated(group.require_merge()), "P5", "two of three members never come back");
+    let mut site = split(&[0, 1, 2])?;
+    assert!(site.lose_disk(0)?);
+    site.crash(1)?;
+    site.sandbox.hosts[1].node = NodeId::new(9);
+    site.sandbox.hosts[1].disk = Disk::default();
+    assert_eq!(violated(site.require_merge()), "P5", "two of three members never come back");
     let mut replicas = Replicas::new(Choices::new(1), false, None);
     replicas.world.network.lost = 1_000;
     assert_eq!(replicas.run().0.violation.map(|it| it.oracle), Some("P5"), "no message arrives");
@@ -234,14 +253,17 @@ fn too_much_traffic_and_no_end_violate_p5() -> Verdict {
 
 #[test]
 fn changes_with_a_quorum_or_beyond_the_limits_violate_p6() -> Verdict {
-    let mut group = split(&[0, 1, 2])?;
-    let (now, command) = (group.world.now, add(1));
-    group.oracle.accepts(0, now, &command)?;
-    assert_eq!(violated(group.oracle.accepts(0, now - 1_500_000, &command)), "P6", "too early");
-    assert_eq!(violated(group.oracle.accepts(0, now + 4_000_000, &command)), "P6", "too late");
-    let many = (0..1_000).map(|_| group.oracle.accepts(0, now, &command));
+    let mut site = split(&[0, 1, 2])?;
+    let now = site.now();
+    let command = add(1);
+    site.oracle.accepts(0, now, &command, 20)?;
+    assert_eq!(violated(site.oracle.accepts(0, now - 1_500_000, &command, 20)), "P6", "too early");
+    assert_eq!(violated(site.oracle.accepts(0, now + 4_000_000, &command, 20)), "P6", "too late");
+    let many = (0..1_000).map(|_| site.oracle.accepts(0, now, &command, 20));
     assert!(many.map(violated).any(|it| it == "P6"), "too many");
-    assert_eq!(violated(Oracle::refuses(0, Ok(()))), "P6");
+    let merge = forged_merge(Settings::PLAIN, Actor::LOG, Stamp::at_millis(1));
+    site.oracle.accepts(1, now, &command, 20)?;
+    assert_eq!(violated(site.oracle.accepts(1, now, &merge, 20)), "P6", "it needs a quorum");
     Ok(())
 }
 
@@ -251,7 +273,7 @@ fn a_refusal_without_need_violates_p7() {
         let made = Made::alone(&mut Settings::PLAIN.first_state(), 0, 1, &command);
         let made = Made { response: Response::Refused(why), dot: None, ..made };
         let mut oracle = Oracle::new(Settings { room, ..Settings::PLAIN });
-        violated(oracle.made(request(1), taker(0), &made, 1))
+        violated(oracle.made(1, taker(0), &made, 1))
     };
     assert_eq!(refuses(Some(1), insert(), Error::Full), "none");
     assert_eq!(refuses(None, insert(), Error::Full), "P7", "there is room");

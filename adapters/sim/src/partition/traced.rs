@@ -1,7 +1,11 @@
 //! The state machine of the runs: [`Data`], which tells the oracle of each command that it applies.
+//!
+//! A member gives its state the newest rules, and rejects a command that raises them. This state ignores the first and hides the second,
+//! so its data can begin with rules 1.
 
+use super::oracle::Request;
 use super::settings::Settings;
-use quorate::codec::{Malformed, NoRoom, Sink};
+use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::crdt::{Delta, Document, Dot, VersionVector};
 use quorate::data::{Command, Data, Place, Response, Text};
 use quorate::group::Mergeable;
@@ -11,6 +15,21 @@ use quorate::rules::RulesNumber;
 use quorate::{Position, StateMachine};
 use std::cell::RefCell;
 use std::rc::Rc;
+
+/// A command with the request that it belongs to. The merges of members have none.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Numbered {
+    pub(super) request: Option<Request>,
+    pub(super) command: Command,
+}
+
+quorate::impl_codec!(struct Numbered { request, command });
+
+pub(super) fn bytes_of(value: &impl Codec) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    value.encode(&mut bytes).expect("a vector takes any number of bytes");
+    bytes
+}
 
 /// A command that was applied.
 #[derive(Clone, Debug)]
@@ -43,11 +62,22 @@ impl Made {
     }
 }
 
+/// A command that a member has applied.
+#[derive(Debug)]
+pub(super) struct Applied {
+    pub(super) request: Option<Request>,
+    /// The length of its encoding.
+    pub(super) bytes: usize,
+    pub(super) made: Made,
+}
+
 /// What the states of all members have applied, until the oracle takes it. Each entry of the log comes once.
 #[derive(Default, Debug)]
-struct Journal {
+pub(super) struct Journal {
     last: Index,
-    made: Vec<Made>,
+    pub(super) applied: Vec<Applied>,
+    /// The changes that the log contains after the last of these entries.
+    pub(super) committed: Option<VersionVector>,
 }
 
 #[derive(Clone, Debug)]
@@ -64,39 +94,36 @@ impl Traced {
     }
 
     /// Takes what this state and all its clones have applied.
-    pub(super) fn take_journal(&self) -> Vec<Made> {
-        std::mem::take(&mut self.journal.borrow_mut().made)
+    pub(super) fn take_journal(&self) -> Journal {
+        self.journal.replace_with(|it| Journal { last: it.last, ..Journal::default() })
     }
 }
 
 impl StateMachine for Traced {
-    type Command = Command;
+    type Command = Numbered;
     type Response = Response;
 
-    fn apply(&mut self, at: Position, command: &Command) -> Response {
+    fn apply(&mut self, at: Position, numbered: &Numbered) -> Response {
         let mut journal = self.journal.borrow_mut();
-        if !at.is_aside() {
-            if at.entry.index <= journal.last {
-                return self.data.apply(at, command);
-            }
-            journal.last = at.entry.index;
+        if !at.is_aside() && at.entry.index <= journal.last {
+            return self.data.apply(at, &numbered.command);
         }
-        let made = Made::by(&mut self.data, at, command);
+        let made = Made::by(&mut self.data, at, &numbered.command);
         let response = made.response;
-        journal.made.push(made);
+        journal.applied.push(Applied {
+            request: numbered.request,
+            bytes: bytes_of(numbered).len(),
+            made,
+        });
+        if !at.is_aside() {
+            journal.last = at.entry.index;
+            journal.committed = Some(self.data.document().seen().clone());
+        }
         response
     }
 
-    fn weight(command: &Command) -> u64 {
-        Data::weight(command)
-    }
-
-    fn rules_number(&self) -> Option<RulesNumber> {
-        self.data.rules_number()
-    }
-
-    fn set_rules_number(&mut self, rules: RulesNumber) {
-        self.data.set_rules_number(rules);
+    fn weight(numbered: &Numbered) -> u64 {
+        bytes_of(numbered).len() as u64
     }
 
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
@@ -122,11 +149,11 @@ impl Mergeable for Traced {
         self.data.document_mut()
     }
 
-    fn may_diverge(command: &Command) -> bool {
-        Data::may_diverge(command)
+    fn may_diverge(numbered: &Numbered) -> bool {
+        Data::may_diverge(&numbered.command)
     }
 
-    fn merge(part: Delta<Place, Text>) -> Command {
-        Data::merge(part)
+    fn merge(part: Delta<Place, Text>) -> Numbered {
+        Numbered { request: None, command: Data::merge(part) }
     }
 }

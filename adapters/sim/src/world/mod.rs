@@ -158,7 +158,8 @@ impl<A: Ord + Copy, E> World<A, E> {
     }
 }
 
-fn write_line(log: &mut String, now: u64, line: &str) {
+/// Adds a line with its time to an event log.
+pub(crate) fn write_line(log: &mut String, now: u64, line: &str) {
     let _ = writeln!(log, "{:>12.3} {line}", now as f64 / 1_000.0);
 }
 

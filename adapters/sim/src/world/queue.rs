@@ -48,8 +48,4 @@ impl<E> Queue<E> {
     pub(super) fn first_time(&self) -> Option<u64> {
         self.events.first_key_value().map(|(key, _)| key.0)
     }
-
-    pub(crate) fn last_time(&self) -> Option<u64> {
-        self.events.last_key_value().map(|(key, _)| key.0)
-    }
 }
