@@ -1,6 +1,7 @@
-//! Whole nodes: over a lifetime, with clients that read by the leader's lease, and with a database.
+//! Whole nodes: over a lifetime, with clients that read by the leader's lease, with a database, and with families of faults.
 
-use quorate_sim::__private::few_or_all;
+use quorate::__private::sandbox::Families;
+use quorate_sim::__private::{few_or_all, run_nodes_with};
 use quorate_sim::nodes::coverage::ServerMark;
 use quorate_sim::nodes::{Kind, run_lifetime, run_with_database, run_with_read_lease};
 
@@ -13,6 +14,28 @@ fn a_lease_is_renewed_while_all_founders_of_each_kind_are_replaced() {
         let counts =
             [ServerMark::Succeeded, ServerMark::Renewed].map(|it| report.marks.count_of(it));
         assert!(counts.iter().all(|it| *it >= 4), "{kind}: {counts:?}");
+    }
+}
+
+/// The protocols do not survive all families yet, so a run may fail.
+#[test]
+fn each_family_reaches_its_situation_and_repeats_its_run() {
+    let situations = [
+        ("slow-links", "returns, and lacks"),
+        ("slow-processors", "µs for a check"),
+        ("hung-disks", "hangs for good"),
+        ("wall-clocks", "the wall clock of"),
+        ("changes", "the group has grown"),
+        ("limits", "the data are at their limit"),
+    ];
+    for (name, line) in situations {
+        let families = Families::named(name).unwrap();
+        let run = |seed| run_nodes_with(families, seed, Kind::Raft, true);
+        let found = (0..8).map(run).find(|it| it.story.as_ref().unwrap().contains(line));
+        let first = found.unwrap_or_else(|| panic!("no run with {name} logs \"{line}\""));
+        let second = run(first.seed);
+        assert_eq!(first.hash, second.hash, "{name}");
+        assert!(first.story == second.story, "{name}");
     }
 }
 

@@ -31,6 +31,8 @@ pub(super) struct Client {
     pub(super) process: Process,
     /// How many requests have ended with a known outcome.
     pub(super) answered: u64,
+    /// After so many it begins no further one.
+    pub(super) rests_after: u64,
 }
 
 /// All clients.
@@ -60,7 +62,14 @@ impl Callers {
         let margin = holder::Config::beside(LEASES.guard, hlc::Config::default().max_offset);
         let count = nodes.len() as u8;
         let process = Process::new(number, count, seed, margin, timeout);
-        self.all.push(Client { history, group, nodes, process, answered: 0 });
+        self.all.push(Client {
+            history,
+            group,
+            nodes,
+            process,
+            answered: 0,
+            rests_after: u64::MAX,
+        });
     }
 
     fn find_next(&mut self, now: u64) {
@@ -86,6 +95,11 @@ impl Deployment {
             8 => Call::Ask(key % 2),
             _ => Call::Release,
         };
+        self.call_as(caller, call)
+    }
+
+    /// A client begins this operation, if it is idle.
+    pub(super) fn call_as(&mut self, caller: usize, call: Call) -> Verdict {
         let came = self.callers.all[caller].process.call(self.world.now, call);
         self.came(caller, came)
     }
@@ -140,7 +154,7 @@ impl Deployment {
                 place != caller && it.history == history && it.process.believes(now, scope)
             });
             let holds = self.callers.all[caller].process.believes(now, scope);
-            ensure(self.is_wild || self.liar.is_some() || !holds || other.is_none(), "N1", || {
+            ensure(!self.judges_normal_leases() || !holds || other.is_none(), "N1", || {
                 format!("client {caller} holds {scope} while client {other:?} does")
             })?;
         }
@@ -181,7 +195,7 @@ impl Deployment {
         let Some(scope) = client.process.scope else { return Ok(()) };
         self.marks.hit(Mark::Granted);
         let holder = *self.callers.tokens.entry((client.history, scope, *token)).or_insert(caller);
-        ensure(holder == caller || self.liar.is_some(), "N2", || {
+        ensure(holder == caller || self.normal_exception().is_some(), "N2", || {
             format!("client {caller} and client {holder} were granted {scope} with {token:?}")
         })
     }

@@ -101,7 +101,7 @@ impl Deployment {
         self.wait(self.world.now + span, &|_| false).map(drop)
     }
 
-    /// Sends requests to a node, and waits a second for the reply to the last one.
+    /// Sends requests to a node, and waits for the reply to the last one: a second in a local network.
     pub(super) fn call(
         &mut self,
         (at, group): (usize, GroupId),
@@ -110,7 +110,7 @@ impl Deployment {
         self.hang_up_all(Who::Console);
         (self.console.inbox, self.console.has_lost_line) = Default::default();
         requests.iter().for_each(|it| self.ask(Who::Console, at, group, it));
-        let until = self.world.now + SECOND;
+        let until = self.world.now + SECOND * self.settings.stretch;
         while self.wait(until, &|it| it.console.has_lost_line || !it.console.inbox.is_empty())? {
             let Some(heard) = self.console.inbox.pop_front() else { break };
             let reply: Reply = heard.value()?;
@@ -134,6 +134,23 @@ impl Deployment {
     }
 
     /// Sends requests to one node after the other, until one of them does more than name the leader.
+    pub(super) fn call_each(
+        &mut self,
+        group: GroupId,
+        requests: &[Request],
+    ) -> Result<Option<Reply>, Violation> {
+        let is_final = |it: &Reply| {
+            matches!(it.body, ReplyBody::Done(_) | ReplyBody::Answer(_) | ReplyBody::Rejected(_))
+        };
+        for at in self.first_members() {
+            if let Some(reply) = self.call((at, group), requests)?.filter(is_final) {
+                return Ok(Some(reply));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Repeats [that](Self::call_each) until the group answers.
     pub(super) fn call_group(
         &mut self,
         group: GroupId,
@@ -141,16 +158,8 @@ impl Deployment {
     ) -> Result<Reply, Violation> {
         let until = self.world.now + self.settings.patience();
         loop {
-            for at in self.members() {
-                let is_final = |it: &Reply| {
-                    matches!(
-                        it.body,
-                        ReplyBody::Done(_) | ReplyBody::Answer(_) | ReplyBody::Rejected(_)
-                    )
-                };
-                if let Some(reply) = self.call((at, group), requests)?.filter(is_final) {
-                    return Ok(reply);
-                }
+            if let Some(reply) = self.call_each(group, requests)? {
+                return Ok(reply);
             }
             ensure(self.world.now < until, "N6", || format!("group {group} answers no request"))?;
             self.sleep(self.settings.pace())?;

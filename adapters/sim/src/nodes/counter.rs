@@ -32,7 +32,8 @@ pub(super) struct Counter {
 }
 
 impl Counter {
-    /// The data folder of a node is lost, with the changes that only it has.
+    /// The data folder of a node is lost, with the changes that only it has:
+    /// [`OnlyCopyLost`](quorate::__private::sandbox::Exception::OnlyCopyLost).
     pub(super) fn forget_changes_of(&mut self, at: usize) {
         self.answered.retain(|_, node| *node != Some(at));
     }
@@ -98,9 +99,11 @@ impl Deployment {
             ReplyBody::Answer(Second(Answer::Entry(entry))) => {
                 self.counter.read = Some(entry.count);
                 let sent = EVEN & ((1 << (2 * self.counter.sent)) - 1);
-                return ensure(entry.count & !sent == 0 || self.liar.is_some(), "N8", || {
-                    format!("the counter is {:#x}, and {sent:#x} was sent", entry.count)
-                });
+                return ensure(
+                    entry.count & !sent == 0 || self.normal_exception().is_some(),
+                    "N8",
+                    || format!("the counter is {:#x}, and {sent:#x} was sent", entry.count),
+                );
             }
             _ => {}
         }
@@ -111,6 +114,8 @@ impl Deployment {
     pub(super) fn unmerged(&self) -> Option<u32> {
         let read = self.counter.read.unwrap_or(0);
         let mut answered = self.counter.answered.keys().copied();
-        answered.find(|nth| read & 1 << (2 * nth) == 0).filter(|_| self.liar.is_none())
+        answered
+            .find(|nth| read & 1 << (2 * nth) == 0)
+            .filter(|_| self.normal_exception().is_none())
     }
 }

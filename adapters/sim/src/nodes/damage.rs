@@ -31,7 +31,8 @@ impl Deployment {
         }
     }
 
-    /// Damages the data folder of a node, if its group must survive that.
+    /// Damages the data folder of a node, if its group must survive that. It avoids three
+    /// [exceptions](quorate::__private::sandbox::Exception): `LostQuorum`, `FoundsByItself` and `OlderVolume`.
     pub(super) fn damage(&mut self, at: usize) -> Verdict {
         let (kind, is_whole) = (self.settings.kind, self.is_whole(self.nodes[at].group));
         match kind {
@@ -89,10 +90,11 @@ impl Deployment {
                 // With a former address of the leader it would meet only members that remember less.
                 self.correct(at);
                 (self.nodes[at].absent_until, self.nodes[at].hangs_until) = (0, 0);
+                self.release_disk(at);
                 let leader =
                     self.leader_of(self.nodes[at].group).map(|it| (it.config().me, it.term()));
                 self.start(at)?;
-                self.run(REFUSAL)?;
+                self.run(REFUSAL * self.settings.stretch)?;
                 let follows = self.nodes[at].raft().and_then(|it| Some((it.leader()?, it.term())));
                 ensure(!is_known || follows.is_none() || follows != leader, "N4", || {
                     format!("{} takes part with an older copy of its data", self_name(at))
@@ -112,13 +114,13 @@ impl Deployment {
         let term = leader.term();
         if self.settings.kind == Kind::Cluster {
             let is_older = node.data.operations() > backup.operations() + OUTDATED;
-            self.run(NOTED.1)?;
+            self.run(NOTED.1 * self.settings.stretch)?;
             return Ok(is_older && self.is_whole(group));
         }
         let matched = leader.peers().find(|it| it.0 == own.config().me).map(|it| it.1.matched);
         let is_older =
             matched.is_some_and(|it| it > node.backed_up && leader.log().term_at(it) == Some(term));
-        self.run(NOTED.0)?;
+        self.run(NOTED.0 * self.settings.stretch)?;
         let stays = self.leader_of(group).is_some_and(|it| it.term() == term);
         Ok(is_older && stays && self.tolerates_damage(at) && self.follows_a_leader(at))
     }
@@ -139,7 +141,8 @@ impl Deployment {
         let copy = self.nodes.len() - 1;
         self.correct(copy);
         self.start(copy)?;
-        let (is_noticed, until) = (self.nodes[copy].data.is_copy(), self.world.now + MEETING);
+        let is_noticed = self.nodes[copy].data.is_copy();
+        let until = self.world.now + MEETING * self.settings.stretch;
         while !is_noticed && [at, copy].iter().all(|it| self.nodes[*it].process.is_some()) {
             ensure(self.world.now < until, "N4", || {
                 format!("{} and its copy both go on, although they meet the others", self_name(at))

@@ -8,6 +8,7 @@ use super::console::Console;
 use super::counter::Counter;
 use super::coverage::Marks;
 use super::directory::Directory;
+use super::families::Ports;
 use super::files::{File, Opener};
 use super::liar::Liar;
 use super::lifetime::Life;
@@ -24,6 +25,7 @@ use super::turnover::Turnover;
 use crate::choices::Choices;
 use crate::swarm::oracle::Verdict;
 use crate::world::{Delay, Next, Timer, World};
+use quorate::__private::sandbox::Exception;
 use quorate::id::GroupId;
 use quorate_host::group::hybrid_cluster;
 use quorate_host::service::rules::Policy;
@@ -54,6 +56,7 @@ pub(super) struct Deployment {
     pub(super) settings: Settings,
     pub(super) nodes: Vec<Node>,
     pub(super) connections: Connections,
+    pub(super) ports: Ports,
     pub(super) names: Arc<Mutex<super::names::NameServer>>,
     pub(super) lines: Lines,
     pub(super) callers: Callers,
@@ -92,9 +95,12 @@ pub(super) struct Deployment {
     pub(super) is_exact: bool,
     /// How far all civil clocks were set forward, in microseconds.
     pub(super) forward: i64,
-    /// Whether leases may overlap, because a backup is older than a step of the clocks, or two
-    /// restored groups could not reach each other.
-    pub(super) is_wild: bool,
+    /// Whether a step of the wall clocks can end leases: the nodes have databases, or a backup is older than such a step.
+    pub(super) follows_wall_clocks: bool,
+    /// Why the leases of normal commands may overlap at present.
+    pub(super) lease_exception: Option<Exception>,
+    /// The place of the node whose disk goes on hanging when the faults end.
+    pub(super) hung_for_good: Option<usize>,
     pub(super) marks: Marks,
 }
 
@@ -108,6 +114,7 @@ impl Deployment {
             world,
             nodes: Vec::new(),
             connections: Connections::new(),
+            ports: Ports::new(),
             names: Arc::default(),
             lines: Lines::new(),
             callers: Callers::default(),
@@ -135,7 +142,9 @@ impl Deployment {
             programs: Programs::default(),
             is_exact: false,
             forward: 0,
-            is_wild: false,
+            follows_wall_clocks: false,
+            lease_exception: None,
+            hung_for_good: None,
             marks: Marks::default(),
         }
     }
@@ -153,6 +162,11 @@ impl Deployment {
     /// The places of the nodes that are not switched off for good.
     pub(super) fn members(&self) -> Vec<usize> {
         (0..self.nodes.len()).filter(|at| !self.nodes[*at].is_gone).collect()
+    }
+
+    /// Those of the first group, which the operator's commands and the tenants use.
+    pub(super) fn first_members(&self) -> Vec<usize> {
+        self.members().into_iter().filter(|at| self.nodes[*at].group == 0).collect()
     }
 
     pub(super) fn any_member(&mut self) -> usize {
@@ -196,7 +210,8 @@ impl Deployment {
 
     fn first_timer(&self) -> Option<(u64, Timer)> {
         let steps = self.nodes.iter().enumerate().filter_map(|(at, it)| {
-            Some((it.process.as_ref()?.step_at.max(it.frozen_until), Timer::Member(at)))
+            let process = it.process.as_ref()?;
+            Some((process.step_at.max(process.busy_until).max(it.frozen_until), Timer::Member(at)))
         });
         let (caller, tick_at) = self.callers.next;
         let clients =
@@ -210,7 +225,9 @@ impl Deployment {
         self.change_directory();
         self.watch_idlers();
         for caller in 0..self.callers.all.len() {
-            if self.callers.all[caller].process.is_idle()
+            let client = &self.callers.all[caller];
+            if client.process.is_idle()
+                && client.answered < client.rests_after
                 && (is_eager || self.world.rng.below(3) > 0)
             {
                 self.call_at_random(caller)?;

@@ -69,7 +69,7 @@ impl Deployment {
     pub(super) fn change_directory(&mut self) {
         let Directory { waiting, done, send_at, .. } = &mut self.directory;
         let Some(&command) = waiting.front().filter(|_| self.world.now >= *send_at) else { return };
-        *send_at = self.world.now + PAUSE;
+        *send_at = self.world.now + PAUSE * self.settings.stretch;
         let (number, at) = (*done + 1, self.any_member());
         self.send_to_directory(at, (number, number), command);
     }

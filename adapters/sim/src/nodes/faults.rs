@@ -7,6 +7,7 @@ use super::files::GROUP;
 use super::node::Damage;
 use crate::swarm::oracle::Verdict;
 use crate::world::SECOND;
+use quorate::__private::sandbox::Family;
 
 /// How far a civil clock may be wrong, in microseconds. Two of them then differ by less than the group tolerates.
 const CLOCK_ERROR: i64 = 100_000;
@@ -76,8 +77,10 @@ impl Kind {
         }
     }
 
-    fn meets(self, fault: Fault) -> bool {
+    fn meets(self, fault: Fault, has_wall_clocks: bool) -> bool {
         match fault {
+            // That family sets the clocks by itself.
+            Fault::SetClock | Fault::SetClocksForward if has_wall_clocks => false,
             // The simulator cannot tell which members among liars have noticed that. A lifetime gives them the time.
             Fault::SetClocksForward => !self.is_signed(),
             Fault::Move => self == Self::Raft,
@@ -95,7 +98,7 @@ impl Deployment {
         let rates = FAULTS.map(|(fault, weight)| {
             (
                 fault,
-                u64::from(kind.meets(fault))
+                u64::from(kind.meets(fault, self.has(Family::WallClocks)))
                     * weight
                     * self.world.rng.below(3)
                     * self.world.rng.below(12),
@@ -105,7 +108,7 @@ impl Deployment {
         while left > 0 {
             let pause = self.world.rng.below(60_000);
             left = left.saturating_sub(pause);
-            self.run(pause)?;
+            self.run(pause * self.settings.stretch)?;
             self.act(false)?;
             self.count_at_random();
             let (at, mut happens) = (self.any_node(), self.world.rng.roll(8_000));
@@ -114,7 +117,9 @@ impl Deployment {
                 Some((fault, _)) => self.fault(*fault, at)?,
                 None => self.repair(at)?,
             }
+            self.disturb_by_families(at)?;
         }
+        self.correct_wall_clocks();
         Ok(())
     }
 
@@ -138,13 +143,14 @@ impl Deployment {
                 node.data.mend();
                 self.world.log(|| format!("the disk of {} works again", self_name(at)));
             }
+            9 => self.release_disk(at),
             _ => {}
         }
         Ok(())
     }
 
     fn fault(&mut self, fault: Fault, at: usize) -> Verdict {
-        let span = self.world.rng.below(7 * SECOND);
+        let span = self.world.rng.below(7 * SECOND) * self.settings.stretch;
         self.fault_for(fault, at, span)
     }
 
@@ -166,7 +172,7 @@ impl Deployment {
                 self.nodes[at].absent_until = until + span + 5 * SECOND;
                 self.marks.note(ServerMark::Absent);
             }
-            Fault::Outage => return self.outage(span * 40_000),
+            Fault::Outage => return self.outage(span / self.settings.stretch * 40_000),
             Fault::CutOff => {
                 self.world.splits.isolated.insert(self.nodes[at].address.ip());
                 self.marks.hit(Mark::Parted);

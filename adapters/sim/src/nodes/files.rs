@@ -3,8 +3,10 @@
 use super::Kind;
 use super::liar::{Command, Liar};
 use super::platform::{Computer, DATA, keys_of};
+use super::settings::MOST_VOTERS;
 use super::signers::{CLIENT_KEYS, SIGNED};
 use super::state;
+use quorate::__private::sandbox::Family;
 use quorate::id::GroupId;
 use quorate::time::Now;
 use quorate_host::config::settings::Settings;
@@ -100,13 +102,14 @@ impl File {
         let (election, request) = (settings.election / 1_000, settings.request / 1_000);
         if kind == Kind::Raft {
             let member = |it: &(u64, SocketAddr)| Member { id: it.0, address: written(it.1) };
+            let grows = settings.conditions.families.has(Family::Changes);
             let (listen, data) = (address.to_string(), DATA.into());
             return Self::Raft(Config {
                 node: NodeConfig { id, listen, advertise: None, data },
                 members: members.iter().map(member).collect(),
                 group: GroupConfig {
                     id: GROUP.number(),
-                    replication_factor: None,
+                    replication_factor: grows.then_some(MOST_VOTERS.into()),
                     heartbeat_timeout_ms: Some(election),
                     evict_after_ms: None,
                 },

@@ -43,7 +43,8 @@ impl Deployment {
                 .map(|it| (it.number() as usize - 1, it))
                 .collect(),
         };
-        let timeout = Span::micros(self.settings.election * 3 / 2);
+        let round_trip = self.settings.conditions.client_link.latency.times(2);
+        let timeout = Span::micros(self.settings.election * 3 / 2).plus(round_trip);
         for (history, id) in clients {
             let nodes = (first..self.nodes.len()).collect();
             self.callers.add(history, id, nodes, (timeout, self.world.rng.draw()));

@@ -246,7 +246,7 @@ fn granted(signer: &Signer, reply: &Reply) -> Option<Reply> {
         token,
         expires_at,
         ..
-    })))) = decided(&reply.result)
+    })))) = decided(super::Kind::HybridCluster, &reply.result)
     else {
         return None;
     };

@@ -17,7 +17,7 @@ use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::net::{IpAddr, Ipv4Addr};
 
 /// The machine of the clients.
-const OFFICE: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 255, 255, 255));
+pub(super) const OFFICE: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 255, 255, 255));
 /// How long a signed client waits for the nonce before it connects anew, in microseconds.
 const PATIENCE: u64 = 2_000_000;
 /// The window of a slow reader in bytes, and how many requests it sends. Their replies do not fit.
@@ -107,7 +107,8 @@ impl Deployment {
     pub(super) fn line(&mut self, who: Who, at: usize, group: GroupId) -> u64 {
         if let Some((&number, line)) = self.lines.iter().find(|it| (it.1.who, it.1.at) == (who, at))
         {
-            if line.is_greeted || !who.signs() || self.world.now < line.opened + PATIENCE {
+            let until = line.opened + PATIENCE * self.settings.stretch;
+            if line.is_greeted || !who.signs() || self.world.now < until {
                 return number;
             }
             self.hang_up(number);

@@ -19,7 +19,7 @@
 //! | N11 | no move of a replica lowers the number of faults that its group tolerates |
 //!
 //! A lying leader can forge normal commands, so with a liar N1 holds only for critical commands, and N2, N3 and N8 do not hold. At most one node of a group has a
-//! damaged data folder at a time. This crate's `README.md` lists the faults.
+//! damaged data folder at a time. This crate's `README.md` lists the faults, and all cases in which an oracle asks for less.
 //!
 //! [`application`] runs your own state in these nodes.
 
@@ -41,6 +41,8 @@ mod deployment;
 mod directory;
 #[doc(hidden)]
 pub(crate) mod event_loop;
+mod exceptions;
+mod families;
 mod faults;
 mod files;
 mod founding;
@@ -54,6 +56,8 @@ mod operator;
 mod platform;
 mod recovery;
 mod restores;
+#[doc(hidden)]
+pub(crate) mod run;
 mod runtime;
 mod settings;
 mod signers;
@@ -68,10 +72,11 @@ mod turnover;
 #[deprecated(note = "renamed to `coverage`")]
 pub use coverage as marks;
 
-use crate::swarm::oracle::{Verdict, Violation};
-use crate::world::World;
-use coverage::{Mark, Marks};
+use crate::swarm::oracle::Violation;
+use coverage::Marks;
 use deployment::Deployment;
+use quorate::__private::sandbox::Families;
+use run::{report, report_of, run_nodes_with};
 use settings::Settings;
 use std::fmt;
 
@@ -164,12 +169,7 @@ pub fn run(seed: u64, with_log: bool) -> Report {
 /// Runs a seed with nodes of this kind. In every third run of a cluster, nodes come and go during the faults.
 #[must_use]
 pub fn run_kind(seed: u64, kind: Kind, with_log: bool) -> Report {
-    let mut deployment = Deployment::new(seed, kind, with_log);
-    if kind == Kind::Cluster && seed % 3 == 2 {
-        deployment.settings = deployment.settings.of_turnover(&mut deployment.world.rng);
-        return report_of(seed, deployment, &Deployment::turn_over);
-    }
-    report(seed, deployment)
+    run_nodes_with(Families::USUAL, seed, kind, with_log)
 }
 
 /// Runs the long life of a group or a cluster, whose nodes are replaced until no founder is left. The seed draws the timeouts, the
@@ -211,43 +211,6 @@ pub fn run_with_database(seed: u64, with_log: bool) -> Report {
     (deployment.databases, deployment.opener) =
         (Some((database::Databases::default(), each)), database::open);
     // A database takes no changes without a quorum, and its timestamps follow the civil clock.
-    (deployment.settings.merges, deployment.is_wild) = (false, true);
+    (deployment.settings.merges, deployment.follows_wall_clocks) = (false, true);
     report(seed, deployment)
-}
-
-fn report(seed: u64, deployment: Deployment) -> Report {
-    report_of(seed, deployment, &phases)
-}
-
-fn report_of(
-    seed: u64,
-    mut deployment: Deployment,
-    run: &dyn Fn(&mut Deployment) -> Verdict,
-) -> Report {
-    let settings = deployment.settings;
-    deployment.world.log(|| format!("{settings:?}"));
-    let (kind, violation) = (settings.kind, run(&mut deployment).err());
-    match violation {
-        None => deployment.marks.hit(Mark::Healed),
-        Some(_) => deployment.log_nodes(),
-    }
-    let Deployment { world, skipped, marks, .. } = deployment;
-    let World { now, events, hash, event_log: story, .. } = world;
-    Report { seed, kind, events, hash, span: now - skipped, marks, violation, story }
-}
-
-fn phases(deployment: &mut Deployment) -> Verdict {
-    deployment.set_up()?;
-    deployment.inject_faults(1)?;
-    deployment.require_progress()?;
-    if deployment.settings.kind == Kind::Raft
-        && deployment.databases.is_none()
-        && deployment.world.rng.below(3) == 0
-    {
-        deployment.restore()?;
-        deployment.require_progress()?;
-        deployment.inject_faults(4)?;
-        deployment.require_progress()?;
-    }
-    Ok(())
 }

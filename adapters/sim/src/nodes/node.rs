@@ -5,10 +5,12 @@ use super::files::File;
 use super::runtime::Process;
 use super::state::State;
 use crate::world::Clocks;
+use quorate::__private::sandbox::{Clock, Setting};
 use quorate::id::{GroupId, Index};
 use quorate::membership::roster::MemberId;
 use quorate::raft::Raft;
 use quorate::replica::Replica;
+use quorate::time::{Instant, Now};
 use std::net::SocketAddr;
 
 /// What was done to a node's data folder that only replacing the node puts right.
@@ -42,6 +44,8 @@ pub(super) struct Node {
     pub(super) backup: Option<DataFolder>,
     pub(super) backed_up: Index,
     pub(super) clocks: Clocks,
+    /// How the family `wall-clocks` has set its wall clock.
+    pub(super) wall: Clock,
     /// When the machine last lost power. Its uptime begins there.
     pub(super) booted_at: u64,
     pub(super) process: Option<Process>,
@@ -56,6 +60,10 @@ pub(super) struct Node {
     pub(super) absent_until: u64,
     pub(super) frozen_until: u64,
     pub(super) hangs_until: u64,
+    /// Whether its disk confirms nothing.
+    pub(super) is_stalled: bool,
+    /// Whether the operator gives a wrong key when adding it.
+    pub(super) has_wrong_key: bool,
     /// Whether this is a second machine with a copy of another node's data folder.
     pub(super) is_copy: bool,
     /// Whether that machine was switched off for good.
@@ -81,6 +89,7 @@ impl Node {
             backup: None,
             backed_up: Index::ZERO,
             clocks: Clocks::starting_at(1),
+            wall: Clock::TRUE,
             booted_at: 0,
             process: None,
             incarnation: None,
@@ -90,6 +99,8 @@ impl Node {
             absent_until: 0,
             frozen_until: 0,
             hangs_until: 0,
+            is_stalled: false,
+            has_wrong_key: false,
             is_copy: false,
             is_gone: false,
             is_misconfigured: false,
@@ -97,6 +108,20 @@ impl Node {
             join: Vec::new(),
             is_leaving: false,
         }
+    }
+
+    /// What its clocks show at this simulated time.
+    pub(super) fn now(&self, at: u64) -> Now {
+        Now { wall: self.wall.show(self.unset(at)).wall, ..self.clocks.show(at) }
+    }
+
+    pub(super) fn set_wall_clock(&mut self, setting: Setting, at: u64) {
+        self.wall.set(setting, self.unset(at));
+    }
+
+    /// The time from which `wall` differs.
+    fn unset(&self, at: u64) -> Now {
+        Now { mono: Instant::from_micros(at), ..self.clocks.show(at) }
     }
 
     /// The Raft member of a node that runs. In a cluster it is that of the directory.
@@ -145,6 +170,6 @@ impl Node {
     /// Whether the node runs, and answers without delay.
     pub(super) fn is_prompt(&self, now: u64) -> bool {
         let goes_on = self.process.as_ref().is_some_and(|it| !it.must_stop && !it.may_fail);
-        goes_on && now >= self.frozen_until.max(self.hangs_until)
+        goes_on && !self.is_stalled && now >= self.frozen_until.max(self.hangs_until)
     }
 }

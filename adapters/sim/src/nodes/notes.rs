@@ -64,13 +64,22 @@ impl Notebook {
     }
 }
 
-/// The bytes of a critical command.
-pub(super) fn critical(command: Command) -> Option<Vec<u8>> {
-    council::Asked::<_, ()>::Command(Decree::<AnyCommand>::Critical(First(command))).to_bytes()
+/// The bytes of a signed command. In a hybrid group it is a critical one.
+pub(super) fn signed(kind: Kind, command: AnyCommand) -> Option<Vec<u8>> {
+    match kind {
+        Kind::Council => council::Asked::<_, ()>::Command(command).to_bytes(),
+        _ => council::Asked::<_, ()>::Command(Decree::Critical(command)).to_bytes(),
+    }
 }
 
-/// The response in the answer to a critical command.
-pub(super) fn decided(answer: &[u8]) -> Option<AnyResponse> {
+/// The response in the answer to such a command.
+pub(super) fn decided(kind: Kind, answer: &[u8]) -> Option<AnyResponse> {
+    if kind == Kind::Council {
+        return match Answered::<AnyResponse, ()>::from_bytes(answer)? {
+            Answered::Done(response) => Some(response),
+            _ => None,
+        };
+    }
     match Answered::<Decided<AnyResponse>, ()>::from_bytes(answer)? {
         Answered::Done(Decided::Done(response)) => Some(response),
         _ => None,
@@ -116,12 +125,9 @@ impl Deployment {
         let reads = is_council && self.world.rng.below(4) == 0;
         self.notebook.sent += u64::from(!reads);
         let note = self.notebook.sent;
-        let bytes = match (reads, is_council) {
-            (true, _) => council::Asked::<(), _>::Read(Query::Notes).to_bytes(),
-            (_, true) => {
-                council::Asked::<AnyCommand, ()>::Command(First(Command::Note(note))).to_bytes()
-            }
-            _ => critical(Command::Note(note)),
+        let bytes = match reads {
+            true => council::Asked::<(), _>::Read(Query::Notes).to_bytes(),
+            false => signed(self.settings.kind, First(Command::Note(note))),
         };
         let kind = if reads { broadcast::Kind::Read } else { broadcast::Kind::Command };
         let before = self.notebook.of(group).last_key_value().map_or(0, |it| *it.0);
@@ -136,7 +142,7 @@ impl Deployment {
         };
         let answer = match self.settings.kind {
             Kind::Council => Answered::<AnyResponse, Found>::from_bytes(&done.answer),
-            _ => decided(&done.answer).map(Answered::Done),
+            kind => decided(kind, &done.answer).map(Answered::Done),
         };
         self.world.log(|| format!("signed client {signer} receives {answer:?} to {asked:?}"));
         let (Some(Answered::Done(First(Response::Noted(notes))))

@@ -133,10 +133,11 @@ impl Deployment {
         let Some(mut task) = self.operator.task.take() else { return Ok(()) };
         let elapsed = |since: u64, now: u64| Duration::from_micros(now - since);
         if let Some(sent) = task.sent {
+            let within = Duration::from_secs(self.settings.stretch);
             let answer = match self.operator.answer.take() {
                 Some(Some(reply)) => Ok(reply.body),
                 Some(None) => Err(silence()),
-                None if elapsed(sent, self.world.now) < Duration::from_secs(1) => {
+                None if elapsed(sent, self.world.now) < within => {
                     self.operator.task = Some(task);
                     return Ok(());
                 }

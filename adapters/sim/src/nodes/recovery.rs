@@ -9,11 +9,19 @@ use crate::swarm::oracle::{Verdict, Violation};
 use quorate::id::GroupId;
 use quorate::raft::Raft;
 
+/// How many answers each client must get once the faults have ended.
+const ANSWERS: u64 = 3;
+
 impl Deployment {
     pub(super) fn require_progress(&mut self) -> Verdict {
         self.end_faults();
         let before: Vec<_> = self.callers.all.iter().map(|client| client.answered).collect();
         let start = self.world.now;
+        self.measure_lag();
+        if self.has_families() {
+            // A distant member of a busy group never has the newest entry.
+            self.callers.all.iter_mut().for_each(|it| it.rests_after = it.answered + ANSWERS);
+        }
         loop {
             // A node that has ended for a reason that is over starts again. N4 allows no other end.
             for at in 0..self.nodes.len() {
@@ -30,8 +38,8 @@ impl Deployment {
                 return Err(violation);
             }
         }
-        // A lying leader can forge normal commands. Of two restored groups, one gives way with what it has answered.
-        let is_true = self.liar.is_none() && !self.restores.have_forked();
+        self.callers.all.iter_mut().for_each(|it| it.rests_after = u64::MAX);
+        let is_true = self.history_exception().is_none();
         let histories = self.callers.all.iter().map(|it| it.history + 1).max();
         (0..histories.filter(|_| is_true).unwrap_or(0)).try_for_each(|group| {
             let processes: Vec<_> = self.clients(group).map(|it| it.process.clone()).collect();
@@ -64,17 +72,17 @@ impl Deployment {
             (node.absent_until, node.frozen_until, node.hangs_until) = (0, 0, 0);
             node.data.mend();
         }
+        (0..self.nodes.len()).for_each(|at| self.release_disk(at));
     }
 
-    /// A node that does not run, or a group that lacks a replica or has one too many. A liar can keep replicas behind.
+    /// A node that does not run, or a group that lacks a replica or has one too many.
     pub(super) fn incomplete(&self) -> Option<String> {
         let (all, settings) = (self.members(), self.settings);
         let is_down = |at: &&usize| self.nodes[**at].process.as_ref().is_none_or(|it| it.must_stop);
         if let Some(at) = all.iter().find(is_down) {
             return Some(format!("{} does not run: {:?}", self_name(*at), self.nodes[*at].ended));
         }
-        let has_liar = all.iter().any(|at| self.nodes[*at].lies);
-        self.all_groups().into_iter().filter(|_| !has_liar).find_map(|group| {
+        self.all_groups().into_iter().filter(|_| self.lag_exception().is_none()).find_map(|group| {
             let size = if group == GroupId::ZERO { settings.nodes } else { settings.replicas };
             let replicas =
                 Vec::from_iter(all.iter().filter_map(|at| self.nodes[*at].raft_in(group)));
@@ -102,10 +110,16 @@ impl Deployment {
 
     /// What does not work yet.
     fn missing(&self, before: &[u64]) -> Option<Violation> {
-        let stuck = (0..before.len()).find(|it| self.callers.all[*it].answered < before[*it] + 3);
+        let stuck =
+            (0..before.len()).find(|it| self.callers.all[*it].answered < before[*it] + ANSWERS);
+        let kind = self.settings.kind;
+        let has_replicas =
+            kind == Kind::HybridCluster || kind == Kind::Cluster && self.has_families();
+        // Its replicas are checked once its disk works again.
+        let counts_replicas = has_replicas && self.hung_for_good.is_none();
         let what = (0..self.nodes.len())
             .find_map(|at| Some(format!("{} {}", self_name(at), self.lacks(at)?)))
-            .or_else(|| (self.settings.kind == Kind::HybridCluster).then(|| self.incomplete())?)
+            .or_else(|| counts_replicas.then(|| self.incomplete())?)
             .or_else(|| stuck.map(|it| format!("client {it} receives no answers")))
             .or_else(|| {
                 let (signer, group) =
@@ -120,9 +134,9 @@ impl Deployment {
         })
     }
 
-    /// What is still wrong with a node.
+    /// What is still wrong with a correct node whose disk works.
     fn lacks(&self, at: usize) -> Option<String> {
-        let node = Some(&self.nodes[at]).filter(|it| !it.is_gone && !it.lies)?;
+        let node = Some(&self.nodes[at]).filter(|it| !it.is_gone && !it.lies && !it.is_stalled)?;
         let Some(process) = &node.process else {
             return Some(format!("does not run: {:?}", node.ended));
         };

@@ -8,6 +8,7 @@ use super::files::GROUP;
 use super::node::{Damage, Node};
 use super::state;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
+use quorate::__private::sandbox::Family;
 use quorate_host::sorted::SortedSet;
 use quorate_host::storage::backup::{Backup, restore_on};
 
@@ -34,14 +35,16 @@ impl Deployment {
     pub(super) fn restore(&mut self) -> Verdict {
         let is_of_group = |it: &usize| self.nodes[*it].group == 0 && !self.nodes[*it].is_gone;
         let all = Vec::from_iter((0..self.nodes.len()).filter(is_of_group));
+        self.hold_before_backup()?;
         let restored = self.lose_group(&all)?;
+        let starts = STARTS * self.settings.stretch;
         let is_calm = self.world.rng.below(2) == 0;
         // Random faults hardly ever part two restored nodes for long enough that both lead.
         if !is_calm && self.world.rng.below(3) == 0 {
-            self.fault_for(Fault::CutOff, restored[0], STARTS)?;
+            self.fault_for(Fault::CutOff, restored[0], starts)?;
         }
         let mut waiting = restored.clone();
-        let end = self.world.now + STARTS;
+        let end = self.world.now + starts;
         while self.world.now < end {
             self.pause()?;
             if !waiting.is_empty() && self.world.rng.below(20) == 0 {
@@ -66,6 +69,8 @@ impl Deployment {
             format!("nodes {:?} reach each other, and each has led a group", self.restores.leaders)
         })?;
         self.nodes[survivor].damage = None;
+        self.claim_after_restore()?;
+        self.correct_wall_clocks();
         Ok(())
     }
 
@@ -74,6 +79,7 @@ impl Deployment {
         let backup = self.newest_backup(all);
         let mut may_keep = if self.is_whole(0) { (all.len() - 1) / 2 } else { 0 };
         all.iter().for_each(|at| self.stop(*at, true));
+        self.misset_before_restore();
         let (first, mut restored) =
             (all[self.world.rng.below(all.len() as u64) as usize], Vec::new());
         for &at in all {
@@ -86,7 +92,16 @@ impl Deployment {
                     self.start(at)?;
                 }
                 _ => {
-                    self.restore_on(at, &backup)?;
+                    let outcome = self.restore_on(at, &backup);
+                    let blames_clock =
+                        |it: &Violation| it.what.contains("the clock of this machine");
+                    if self.has(Family::WallClocks) && outcome.as_ref().is_err_and(blames_clock) {
+                        // The operator follows the advice of the refusal.
+                        self.correct_wall_clocks();
+                        self.restore_on(at, &backup)?;
+                    } else {
+                        outcome?;
+                    }
                     restored.push(at);
                 }
             }
@@ -107,7 +122,7 @@ impl Deployment {
         self.nodes[at].data = DataFolder::default();
         let computer = self.computer(at);
         let node = &mut self.nodes[at];
-        let now = node.clocks.show(self.world.now);
+        let now = node.now(self.world.now);
         let config = node.file.of_raft().expect("only Raft nodes are restored");
         restore_on(&computer, config, backup, state::empty(), now).map_err(|error| Violation {
             oracle: "N9",
@@ -121,7 +136,7 @@ impl Deployment {
 
     /// Starts all these nodes, as a supervisor does, until one leads and the others have given way.
     fn await_survivor(&mut self, restored: &[usize]) -> Result<usize, Violation> {
-        let end = self.world.now + SETTLED;
+        let end = self.world.now + SETTLED * self.settings.stretch;
         loop {
             restored.iter().try_for_each(|at| self.start(*at))?;
             (0..30).try_for_each(|_| self.pause())?;
@@ -141,7 +156,7 @@ impl Deployment {
     /// Lets a moment pass, in which the clients go on.
     fn pause(&mut self) -> Verdict {
         let pause = self.world.rng.below(60_000);
-        self.run(pause)?;
+        self.run(pause * self.settings.stretch)?;
         self.act(false)
     }
 }

@@ -12,10 +12,12 @@ use super::tcp::{End, Owner};
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
 use crate::world::Clocks;
+use quorate::__private::sandbox::Family;
 use quorate::id::{EntryId, Incarnation, NodeId};
 use quorate::membership::roster::MemberId;
 use quorate::replica::Replica;
 use quorate::rng::Rng;
+use quorate::time::Wall;
 use quorate_host::disk::folder::Identity;
 use quorate_host::group::Stopped;
 use quorate_host::group::cluster::HAS_MOVED;
@@ -43,6 +45,10 @@ pub(super) struct Process {
     jobs: SortedMap<u64, Job>,
     /// When it takes its next step.
     pub(super) step_at: u64,
+    /// Until when its last step takes the processor.
+    pub(super) busy_until: u64,
+    /// The results of the jobs that wait for a hung disk.
+    pub(super) unconfirmed: Vec<Input>,
     spins: u32,
     /// Whether it was asked to stop, and whether its disk has been full or faulty.
     pub(super) must_stop: bool,
@@ -81,15 +87,16 @@ impl Deployment {
     /// The platform for the next process of a node.
     pub(super) fn computer(&mut self, at: usize) -> Computer {
         let node = &self.nodes[at];
-        let incarnation = node.clocks.show(self.world.now).wall.map_or(0, |wall| wall.as_micros());
+        let wall = node.now(self.world.now).wall.map_or(0, Wall::as_micros);
+        let uptime = self.world.now - node.booted_at;
         let rng = Arc::new(Mutex::new(Rng::new(self.world.rng.draw())));
         Computer {
             data: node.data.clone(),
             kind: self.settings.kind,
             node: node.id,
             slots: self.settings.slots,
-            incarnation,
-            boot: (node.booted_at, node.clocks.show(node.booted_at).wall.unwrap_or_default()),
+            incarnation: wall,
+            boot: (node.booted_at, Wall::from_micros(wall.saturating_sub(uptime))),
             rng,
             names: Arc::clone(&self.names),
             databases: self.databases.as_ref().map(|it| it.0.in_group(node.group)),
@@ -104,7 +111,7 @@ impl Deployment {
         clocks.reset(self.world.now, 1);
         clocks.ahead = node.clocks.ahead;
         node.clocks = clocks;
-        let now = node.clocks.show(self.world.now);
+        let now = node.now(self.world.now);
         self.stepping = at;
         self.programs.start(at);
         let (merges, rules, liar) = (self.settings.merges, self.rules, self.liar.as_ref());
@@ -126,7 +133,7 @@ impl Deployment {
         let is_away =
             node.is_gone || node.damage == Some(Damage::New) || self.world.now < node.absent_until;
         // `quorate replace` keeps the data folder locked.
-        if node.process.is_some() || is_away || self.operator.works_on(at) {
+        if node.process.is_some() || is_away || node.is_stalled || self.operator.works_on(at) {
             return Ok(());
         }
         let (number, may_fail) = (self.world.queue.number(), self.nodes[at].data.is_faulty());
@@ -143,6 +150,8 @@ impl Deployment {
             event_loop: EventLoop::new((server, listeners)),
             jobs: SortedMap::new(),
             step_at: self.world.now,
+            busy_until: 0,
+            unconfirmed: Vec::new(),
             spins: 0,
             must_stop: false,
             may_fail,
@@ -199,6 +208,8 @@ impl Deployment {
     fn ended(&mut self, at: usize, why: String, may_fail: bool) -> Verdict {
         let name = self_name(at);
         self.world.log(|| format!("{name} ends: {why}"));
+        // The group must heal all the same.
+        let blames_clock = self.has(Family::WallClocks) && why.contains("the clock is");
         let node = &mut self.nodes[at];
         node.ended = Some(why.clone());
         ensure(!why.contains("panicked"), "N4", || format!("{name} ends: {why}"))?;
@@ -218,7 +229,7 @@ impl Deployment {
             return self.took_place(at);
         }
         let is_of_disk = why.ends_with(&Stopped::from(DiskFailed(String::new())).0);
-        if may_fail {
+        if may_fail || node.is_stalled {
             self.marks.note(ServerMark::DiskFailed);
         } else if is_of_disk {
             return Err(Violation {
@@ -227,7 +238,7 @@ impl Deployment {
             });
         } else if node.is_leaving && self.turnover.is_none() {
             node.absent_until = self.world.now + self.settings.patience();
-        } else if node.damage.is_some() || node.is_misconfigured || node.lies {
+        } else if node.damage.is_some() || node.is_misconfigured || node.lies || blames_clock {
             self.marks.hit(Mark::Refused);
         } else {
             let what = format!("{name} ends although its data and its file are sound: {why}");
@@ -287,26 +298,31 @@ impl Deployment {
             return self.world.after(delay, Due::Job { process, job });
         }
         self.programs.enter(at);
-        let (names, asked) = (Arc::clone(&self.names), locked(&self.names).questions);
-        let (extends, databases) = (job.is_multiple_of(2), self.databases.clone());
-        if let Some(Process { event_loop: EventLoop { server, inputs, .. }, jobs, .. }) =
-            self.woken(process)
-            && let Some(mut job) = jobs.remove(&job)
-        {
-            // A runtime may do that, and need not.
-            if extends {
-                server.extend(&mut job);
-            }
-            let result = job.run();
-            let names = locked(&names);
-            let looking = (names.questions - asked) * names.delay;
-            match looking + databases.map_or(0, |(all, each)| all.take_applied() * each) {
-                0 => inputs.push(result),
-                took => {
-                    let delay = self.about(took);
-                    self.world.after(delay, Due::Result(process, Box::new(result)));
-                }
-            }
+        let asked = locked(&self.names).questions;
+        let operations = self.nodes[at].data.operations();
+        let Some(it) = self.woken(process) else { return };
+        let Some(mut work) = it.jobs.remove(&job) else { return };
+        // A runtime may do that, and need not.
+        if job.is_multiple_of(2) {
+            it.server.extend(&mut work);
+        }
+        let result = work.run();
+        let questions = locked(&self.names).questions - asked;
+        let has_written = self.nodes[at].data.operations() != operations;
+        let mut took = questions * locked(&self.names).delay;
+        took += self.databases.as_ref().map_or(0, |(all, each)| all.take_applied() * each);
+        if questions == 0 && !has_written {
+            took += self.time_for_signatures();
+        }
+        let node = &mut self.nodes[at];
+        let Some(it) = &mut node.process else { return };
+        if has_written && node.is_stalled {
+            it.unconfirmed.push(result);
+        } else if took == 0 {
+            it.inputs.push(result);
+        } else {
+            let delay = self.about(took);
+            self.world.after(delay, Due::Result(process, Box::new(result)));
         }
     }
 
@@ -330,11 +346,12 @@ impl Deployment {
     /// One turn of a node's event loop.
     pub(super) fn turn(&mut self, at: usize) -> Verdict {
         let Some(mut process) = self.nodes[at].process.take() else { return Ok(()) };
-        let now = self.nodes[at].clocks.show(self.world.now);
+        let now = self.nodes[at].now(self.world.now);
         self.world.events += 1;
         self.exchange(&mut process);
         self.stepping = at;
         self.programs.enter(at);
+        process.busy_until = self.world.now + self.time_for_step(process.inputs.len());
         let outputs = process.step(now);
         self.compare_replicas(at)?;
         self.world.hash = fold(self.world.hash, &(at, now.mono, outputs.len()));
@@ -383,11 +400,11 @@ impl Deployment {
     /// Notes what the Raft member of a process has become.
     fn watch(&mut self, at: usize, process: &mut Process) {
         // A backup may be from before a step of the clocks.
-        self.is_wild |= self.forward > 0 && self.nodes[at].damage == Some(Damage::Restored);
+        self.follows_wall_clocks |=
+            self.forward > 0 && self.nodes[at].damage == Some(Damage::Restored);
         let Some(raft) = process.event_loop.server.raft() else { return };
         if raft.leads() && self.nodes[at].damage == Some(Damage::Restored) {
             self.restores.leaders.insert(at);
-            self.is_wild |= self.restores.have_forked();
         }
         self.world.hash = fold(self.world.hash, &(raft.term(), raft.commit(), raft.log().last()));
         // Its own snapshots lie within the log that it has had.
@@ -447,7 +464,7 @@ impl Deployment {
         self.world.log(|| format!("{}: {line}", self_name(at)));
         if line.contains("is reached at") {
             self.marks.hit(Mark::FoundElsewhere);
-        } else if line.contains("keeps changes that it has taken") {
+        } else if line.contains("keeps changes that it has taken") && !self.has(Family::Changes) {
             // Only the operator merges what a node of a hybrid cluster has left over.
             self.counter.forget_changes_of(at);
         } else if line.contains("is a copy, and") {

@@ -5,6 +5,7 @@ use super::directory::USED;
 use super::platform::name_of;
 use crate::choices::Choices;
 use crate::world::SECOND;
+use quorate::__private::sandbox::{Conditions, Family};
 use quorate::id::GroupId;
 use quorate::time::Span;
 use std::net::SocketAddr;
@@ -12,6 +13,8 @@ use std::net::SocketAddr;
 /// The settings of an ordinary run.
 const ELECTION: u64 = 200_000;
 const REQUEST: u64 = SECOND;
+/// The most nodes to which a group grows.
+pub(super) const MOST_VOTERS: u8 = 5;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Settings {
@@ -41,6 +44,14 @@ pub(super) struct Settings {
     /// Over how many zones the nodes of a cluster are spread, if any, and whether it evicts silent nodes.
     pub(super) zones: u64,
     pub(super) evicts: bool,
+    /// The links and the processors, and the [families](super::families) of the run.
+    pub(super) conditions: Conditions,
+    /// How many times as long as in a local network the faults last, and the operator waits for an answer.
+    pub(super) stretch: u64,
+    /// One in so many moments sets wall clocks, if the run has that family. Disks hang eight times as often.
+    pub(super) rarity: u64,
+    /// The bytes in the largest data folder when the faults last ended, if links are slow.
+    pub(super) stored: u64,
 }
 
 impl Settings {
@@ -66,6 +77,10 @@ impl Settings {
             slots: None,
             zones: 0,
             evicts: false,
+            conditions: Conditions::LOCAL,
+            stretch: 1,
+            rarity: u64::MAX,
+            stored: 0,
             used: match kind {
                 Kind::Cluster => USED,
                 Kind::HybridCluster => 2,
@@ -113,6 +128,47 @@ impl Settings {
         Self { nodes, replicas, zones, evicts: rng.below(3) == 0, ..self }
     }
 
+    /// The same under these conditions, with timeouts that suit them.
+    pub(super) fn under(self, conditions: Conditions, rng: &mut Choices) -> Self {
+        let election = ELECTION.max(conditions.timeout.as_micros());
+        let round_trip = 2 * conditions.client_link.latency.as_micros();
+        // Linux lets the buffer of a socket grow with what a round trip carries, up to 4 MiB.
+        let carried = conditions.link.rate.unwrap_or(0) * election / SECOND;
+        let buffer = rng.scaled(64 << 10, 4 << 20).max(carried).min(4 << 20) as usize;
+        Self {
+            conditions,
+            election,
+            request: if self.kind.is_signed() { REQUEST / ELECTION * election } else { election },
+            window: if conditions.families.has(Family::SlowLinks) { buffer } else { self.window },
+            stretch: (election + round_trip + ELECTION / 2) / ELECTION,
+            rarity: rng.scaled(200, 10_000),
+            ..self
+        }
+    }
+
+    /// The families of the run, and what they have drawn.
+    pub(super) fn describe(self) -> String {
+        let Conditions { families, link, client_link, processor, .. } = self.conditions;
+        let mut text = format!(
+            "{} with {families}, an election timeout of {} ms, {} s to heal",
+            self.kind,
+            self.election / 1_000,
+            self.patience() / SECOND
+        );
+        if let Some(rate) = link.rate {
+            text += &format!(
+                ", links of {rate} bytes a second and {} µs, sockets of {} bytes, clients {} µs away",
+                link.latency.as_micros(),
+                self.window,
+                client_link.latency.as_micros()
+            );
+        }
+        if families.has(Family::SlowProcessors) {
+            text += &format!(", {} µs for a check", processor.check.as_micros());
+        }
+        text
+    }
+
     /// How a configuration file gives the address of a member.
     pub(super) fn written(self, address: SocketAddr) -> String {
         if self.has_names { name_of(address) } else { address.to_string() }
@@ -133,9 +189,12 @@ impl Settings {
         (30 * self.election).clamp(6 * SECOND, 60 * SECOND)
     }
 
-    /// How long a group may take to recover: 180 s with the ordinary timeouts, and more with longer ones.
+    /// How long a group may take to recover: 180 s with the ordinary timeouts, and more with longer ones, slow links or slow processors.
     pub(super) fn patience(self) -> u64 {
-        (180 * SECOND).max(100 * self.election).max(180 * self.request)
+        let back_off = (180 * SECOND).max(100 * self.election).max(180 * self.request);
+        let bound =
+            self.conditions.healing_bound(Span::micros(back_off), self.nodes.into(), self.stored);
+        bound.as_micros()
     }
 
     /// The operator's `--timeout`.

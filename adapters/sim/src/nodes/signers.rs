@@ -44,6 +44,8 @@ pub(super) enum Purpose {
     Lease(Claim),
     Guest,
     Members,
+    /// Nobody reads the answer.
+    Filler,
 }
 
 /// The [`Client`] of a hybrid cluster, whatever the state of its groups.
@@ -311,7 +313,7 @@ impl Deployment {
                 self.console.signed = answer;
                 Ok(())
             }
-            None => Ok(()),
+            Some(Purpose::Filler) | None => Ok(()),
         }
     }
 }

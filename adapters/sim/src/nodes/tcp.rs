@@ -21,6 +21,8 @@ const SILENCE: u64 = socket::SILENCE.as_micros() as u64;
 const KNOCK: u64 = 1_000_000;
 /// The shortest and the longest pause before bytes are sent again.
 const RESEND: (u64, u64) = (200_000, 2_000_000);
+/// Into how many segments a congestion window is cut, so that both links of a way are busy at once.
+const SEGMENTS: u64 = 4;
 
 /// One end of a connection. Side 0 has opened it.
 #[derive(Clone, Copy, Debug)]
@@ -57,6 +59,8 @@ pub(super) enum Packet {
     Answer(Result<(), ErrorKind>),
     /// The bytes of this end arrive, up to this many since the first. The end of the stream counts as one more.
     Bytes(u64),
+    /// So many bytes of this end reach the link of the other machine. They end at `count`.
+    Segment { count: u64, bytes: u64 },
     /// This end sends again what has not arrived.
     Resend,
     /// This end may write again.
@@ -75,6 +79,8 @@ struct Side {
     /// How many bytes it has written, and for how many a packet is under way.
     written: u64,
     sent: u64,
+    /// On a link with a bandwidth: how many of them have left the socket. The end of the stream counts as one more.
+    launched: Option<u64>,
     /// Since when its packets get no answer, and whether it will send them again.
     stalled: Option<u64>,
     resends: bool,
@@ -101,6 +107,11 @@ impl Connection {
     fn both(&mut self, end: End) -> (&mut Side, &mut Side) {
         let [first, second] = &mut self.sides;
         if end.side == 0 { (first, second) } else { (second, first) }
+    }
+
+    /// The machine of this end, and that of the other one.
+    const fn way(&self, end: End) -> (IpAddr, IpAddr) {
+        if end.side == 0 { (self.from, self.to.ip()) } else { (self.to.ip(), self.from) }
     }
 
     /// Whether it was refused, or has broken for the side that has opened it.
@@ -177,8 +188,38 @@ impl Deployment {
     }
 
     fn send(&mut self, end: End, packet: Packet) {
+        self.send_after(0, end, packet);
+    }
+
+    fn send_after(&mut self, wait: u64, end: End, packet: Packet) {
+        let way = self.connections.get(&end.connection).map(|it| it.way(end));
+        let latency = way.map_or(0, |(from, to)| self.latency(from, to));
         let delay = self.about(self.settings.network);
-        self.world.after(delay, Due::Packet(end, packet));
+        self.world.after(wait + latency + delay, Due::Packet(end, packet));
+    }
+
+    /// Gives the link as much of what this end has written as the congestion window allows. Returns false if no link of the way has a
+    /// bandwidth.
+    fn launch(&mut self, end: End) -> bool {
+        let Some((from, to)) = self.connections.get(&end.connection).map(|it| it.way(end)) else {
+            return false;
+        };
+        let Some(window) = self.congestion_window(from, to) else { return false };
+        while let Some(connection) = self.connections.get_mut(&end.connection) {
+            let (own, _) = connection.both(end);
+            let arrived = own.written - own.flying.len() as u64;
+            let launched = own.launched.unwrap_or(arrived);
+            let all = own.written + u64::from(own.owner.is_none());
+            let count = all.min(arrived + window).min(launched + window / SEGMENTS);
+            if count <= launched || own.error.is_some() {
+                break;
+            }
+            own.launched = Some(count);
+            let bytes = count - launched;
+            let wait = self.time_to_leave(from, bytes);
+            self.send_after(wait, end, Packet::Segment { count, bytes });
+        }
+        true
     }
 
     /// Lets the owner of a socket read and write, and sends what it has written.
@@ -201,7 +242,7 @@ impl Deployment {
         if has_made_room {
             self.send(end.other(), Packet::Room);
         }
-        if written > before {
+        if written > before && !self.launch(end) {
             if self.world.rng.below(8) == 0 {
                 let piece = self.world.rng.below(written - before);
                 self.send(end, Packet::Bytes(before + piece));
@@ -228,7 +269,7 @@ impl Deployment {
                 self.world
                     .after(SILENCE, Due::Packet(end.other(), Packet::Break(ErrorKind::TimedOut)));
             }
-        } else {
+        } else if !self.launch(end) {
             self.send(end, Packet::Bytes(last));
         }
     }
@@ -245,6 +286,7 @@ impl Deployment {
     pub(super) fn deliver(&mut self, end: End, packet: Packet) -> Verdict {
         let Some(connection) = self.connections.get_mut(&end.connection) else { return Ok(()) };
         let local = SocketAddr::new(connection.from, end.connection as u16 | 1 << 15);
+        let (_, to) = connection.way(end);
         let (own, _) = connection.both(end);
         match packet {
             Packet::Knock => {
@@ -259,10 +301,16 @@ impl Deployment {
                 self.wake(end)
             }
             Packet::Bytes(count) => self.arrive(end, count),
+            Packet::Segment { count, bytes } => {
+                let delay = self.time_to_enter(to, bytes);
+                self.world.after(delay, Due::Packet(end, Packet::Bytes(count)));
+                Ok(())
+            }
             Packet::Resend => {
                 own.resends = false;
                 let all = own.written + u64::from(own.owner.is_none());
-                self.arrive(end, all)
+                let count = own.launched.unwrap_or(all);
+                self.arrive(end, count)
             }
             Packet::Room => {
                 own.is_blocked = false;
@@ -331,6 +379,7 @@ impl Deployment {
             // A socket that is closed with unread bytes resets its connection.
             other.error = (!own.received.is_empty()).then_some(ErrorKind::ConnectionReset);
         }
+        self.launch(end);
         self.wake(end.other())
     }
 

@@ -2,7 +2,7 @@
 
 use super::coverage::{Mark, ServerMark};
 use super::deployment::Deployment;
-use super::notes::{critical, decided};
+use super::notes::{decided, signed};
 use super::signers::{Purpose, Signed};
 use super::state::{AnyResponse, Command, Response};
 use crate::swarm::oracle::{Verdict, Violation, ensure};
@@ -13,6 +13,7 @@ use quorate::lease::{self, Name, Token, custody};
 use quorate::time::Span;
 use quorate_host::service::either::Extended::First;
 use quorate_host::sorted::SortedMap;
+use quorate_host::wire::protocol::ReplyBody;
 
 /// The name under which a tenant holds leases.
 pub(super) fn holder(tenant: usize) -> Name {
@@ -75,7 +76,7 @@ impl Deployment {
     }
 
     fn send_claim(&mut self, (claim, command): (Claim, Command)) -> Verdict {
-        let request = (broadcast::Kind::Command, critical(command));
+        let request = (broadcast::Kind::Command, signed(self.settings.kind, First(command)));
         self.ask_signed((claim.of.tenant, Purpose::Lease(claim)), claim.of.group, request).map(drop)
     }
 
@@ -112,8 +113,28 @@ impl Deployment {
         Ok(self.token_of(of).is_some())
     }
 
+    /// A tenant asks for a lease once. The group need not answer, because the faults go on.
+    pub(super) fn try_to_hold(&mut self, of: Tenancy, duration: u64) -> Verdict {
+        let until = self.world.now + 20 * self.settings.election;
+        let (claim, command) = self.claim(of, duration);
+        if !self.settings.kind.is_signed() {
+            let requests = self.session_with(&First(command), false);
+            while self.world.now < until {
+                let reply = self.call_each(of.group, &requests)?;
+                if let Some(ReplyBody::Done(response)) = reply.map(|it| it.body) {
+                    return self.claimed(claim, Some(response));
+                }
+                self.sleep(self.settings.election)?;
+            }
+        } else if self.wait(until, &|it| it.signers.is_idle(of.tenant))? {
+            self.send_claim((claim, command))?;
+            self.wait(until, &|it| it.signers.is_idle(of.tenant))?;
+        }
+        Ok(())
+    }
+
     pub(super) fn claimed_signed(&mut self, claim: Claim, answer: Signed) -> Verdict {
-        answer.map_or(Ok(()), |it| self.claimed(claim, decided(&it.answer)))
+        answer.map_or(Ok(()), |it| self.claimed(claim, decided(self.settings.kind, &it.answer)))
     }
 
     /// Checks a response against what both tenants count on.

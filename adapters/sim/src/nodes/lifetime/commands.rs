@@ -23,6 +23,8 @@ use std::time::Duration;
 
 /// How often a command looks at its answers, in microseconds.
 const POLL: u64 = 20_000;
+/// Added to the id of a node, it gives the number of a key that no node has.
+const WRONG_KEYS: u64 = CLIENT_KEYS / 2;
 
 impl Deployment {
     /// A machine with a new address and an empty data folder.
@@ -112,14 +114,21 @@ impl Deployment {
     /// Makes the node at this place a member.
     pub(super) fn add(&mut self, at: usize) -> Ended {
         let (id, address) = (NodeId::new(self.nodes[at].id), self.nodes[at].address);
+        let has_wrong_key = self.nodes[at].has_wrong_key;
+        let key = keys_of(id.number() + if has_wrong_key { WRONG_KEYS } else { 0 }).public();
+        if has_wrong_key {
+            self.world.log(|| format!("the operator has a wrong key for node {id}"));
+        }
         match self.nodes[at].file.clone() {
-            File::HybridCluster(file) => {
+            File::HybridCluster(mut file) => {
+                // The file of a new node lists it last.
+                let own = file.directory.council.members.last_mut().filter(|_| has_wrong_key);
+                own.into_iter().for_each(|it| it.key = key.to_string());
                 self.operate_cluster(&file, &|it| it.add_node(id, &mut drop).map(drop))
             }
             File::Hybrid(_) => {
                 let council = self.settings.written(Kind::Hybrid.signed_port(address));
-                let (address, key) =
-                    (self.settings.written(address), keys_of(id.number()).public());
+                let address = self.settings.written(address);
                 let new = NewMember::hybrid(id, &address, &council, key);
                 match self.change_members(MemberChange::add(new))? {
                     Ok(()) => self.finish_task(&|it| it.nodes[at].raft().is_some()),
@@ -197,7 +206,7 @@ impl Deployment {
         let (began, until, has_task) =
             (self.world.now, self.end_of_command(), self.operator.is_busy());
         while !is_done(self) && self.world.now < until && self.operator.is_busy() == has_task {
-            self.sleep(POLL)?;
+            self.sleep(POLL * self.settings.stretch)?;
             self.operate()?;
         }
         if is_done(self) {

@@ -31,7 +31,7 @@ impl Deployment {
         match self.world.rng.below(24) {
             0..=3 => self.set_clocks()?,
             4 | 5 if !kind.is_signed() => self.lose_disk()?,
-            6 if !self.has_liar() => self.abandon_newcomer()?,
+            6 if !self.has_liar() => self.abandon_newcomer(false)?,
             7 => self.remove_stranger()?,
             8 => self.change_groups()?,
             9 if kind == Kind::HybridCluster && self.settings.nodes == 5 && !self.has_liar() => {
@@ -111,6 +111,10 @@ impl Deployment {
         if !self.may_lose(at, 0) {
             return Ok(());
         }
+        self.replace_disk(at)
+    }
+
+    pub(super) fn replace_disk(&mut self, at: usize) -> Verdict {
         // A group may have no free slot just after a removal. The operator then removes the lost node first, as the refusal advises.
         let leaves_first = self.settings.slots.is_some() && self.world.rng.below(2) == 0;
         if self.settings.slots.is_some() && !leaves_first {
@@ -157,9 +161,10 @@ impl Deployment {
         Ok(())
     }
 
-    /// The operator begins to add a node, and then gives its machine back.
-    fn abandon_newcomer(&mut self) -> Verdict {
+    /// The operator begins to add a node, perhaps with a wrong key, and then gives its machine back.
+    pub(super) fn abandon_newcomer(&mut self, has_wrong_key: bool) -> Verdict {
         let at = self.provide_node()?;
+        self.nodes[at].has_wrong_key = has_wrong_key;
         let id = self.nodes[at].id;
         self.expect_to_leave(at);
         // The command may succeed or not.

@@ -93,7 +93,7 @@ impl Deployment {
     }
 
     /// `quorate group replicas`, until each group has so many, and none moves any more.
-    fn set_replicas(&mut self, count: u8) -> Verdict {
+    pub(super) fn set_replicas(&mut self, count: u8) -> Verdict {
         let (client, command) = (self.world.rng.draw() >> 2, Command::SetReplicationFactor(count));
         let (until, mut before) = (self.world.now + self.settings.patience(), Vec::new());
         self.settings.replicas = count;

@@ -5,6 +5,7 @@
 //! lease throughout, and renews it in each round.
 
 mod among_liars;
+mod changes;
 mod commands;
 mod episodes;
 mod lost_groups;
@@ -16,6 +17,7 @@ use super::coverage::ServerMark;
 use super::deployment::{Deployment, self_name};
 use super::faults::Fault;
 use super::files::GROUP;
+use super::node::Damage;
 use super::tenants::Tenancy;
 use crate::swarm::oracle::{Verdict, ensure};
 use crate::world::SECOND;
@@ -92,20 +94,7 @@ impl Deployment {
         // Below rules 7, a Raft group with few slots cannot replace all its founders.
         let holds_rules = may_hold && self.settings.slots.is_none() && self.world.rng.below(4) == 0;
         self.rules = if holds_rules { Policy::Keep } else { Policy::Raise };
-        self.add_group(0, self.settings.nodes.into());
-        let founders = Vec::from_iter(self.nodes.iter().map(|it| (it.id, it.address)));
-        self.life().present.clone_from(&founders);
-        (self.life().last_id, self.life().founders) = (founders.len() as u64, founders);
-        // The places of the nodes that come later.
-        for _ in 0..2 {
-            let mut spare = self.new_node(0, &self.nodes[0].file.clone());
-            spare.is_gone = true;
-            self.nodes.push(spare);
-        }
-        self.add_clients(0, 0);
-        self.calm()?;
-        self.create_groups()?;
-        self.await_whole()?;
+        self.found_with_spares(2)?;
         if holds_rules {
             self.send_too_new_command()?;
         } else if self.settings.kind.is_signed() && self.world.rng.below(3) == 0 {
@@ -119,6 +108,23 @@ impl Deployment {
         self.keep_crown()
     }
 
+    /// Starts the founders, and keeps places for so many nodes that come later.
+    fn found_with_spares(&mut self, spares: usize) -> Verdict {
+        self.add_group(0, self.settings.nodes.into());
+        let founders = Vec::from_iter(self.nodes.iter().map(|it| (it.id, it.address)));
+        self.life().present.clone_from(&founders);
+        (self.life().last_id, self.life().founders) = (founders.len() as u64, founders);
+        for _ in 0..spares {
+            let mut spare = self.new_node(0, &self.nodes[0].file.clone());
+            spare.is_gone = true;
+            self.nodes.push(spare);
+        }
+        self.add_clients(0, 0);
+        self.calm()?;
+        self.create_groups()?;
+        self.await_whole()
+    }
+
     /// A moment passes. The clients act, and a fault may happen.
     pub(super) fn live(&mut self) -> Verdict {
         if !self.console.is_quiet {
@@ -129,9 +135,13 @@ impl Deployment {
             return Ok(());
         }
         let Some(one_in) = self.life.as_ref().and_then(|it| it.storm) else {
-            return self.members().into_iter().try_for_each(|at| self.start(at));
+            let mut all = self.members();
+            // The empty nodes of a lost group would found it again.
+            all.retain(|at| self.nodes[*at].damage != Some(Damage::OfLostGroup));
+            return all.into_iter().try_for_each(|at| self.start(at));
         };
         let at = self.any_member();
+        self.disturb_by_families(at)?;
         if self.world.rng.below(one_in) > 0 {
             return self.repair(at);
         }
@@ -147,6 +157,7 @@ impl Deployment {
     fn calm(&mut self) -> Verdict {
         (self.life().storm, self.console.interrupt_at) = (None, u64::MAX);
         self.mend_machines();
+        self.correct_wall_clocks();
         self.members().into_iter().try_for_each(|at| self.start(at))
     }
 
@@ -204,12 +215,12 @@ impl Deployment {
         self.succeed(&old)
     }
 
-    fn has_liar(&self) -> bool {
+    pub(super) fn has_liar(&self) -> bool {
         self.members().into_iter().any(|at| self.nodes[at].lies)
     }
 
     /// Whether each group tolerates the loss of this node, after that of so many others.
-    fn may_lose(&self, at: usize, lost: usize) -> bool {
+    pub(super) fn may_lose(&self, at: usize, lost: usize) -> bool {
         let replicas = usize::from(self.settings.replicas);
         let is_signed = self.settings.kind.is_signed();
         let tolerated = if is_signed { quorum::liars(replicas) } else { (replicas - 1) / 2 };

@@ -8,6 +8,7 @@ use crate::nodes::node::Damage;
 use crate::nodes::platform::Computer;
 use crate::nodes::state::{self, Request};
 use crate::swarm::oracle::{Verdict, Violation, ensure};
+use quorate::__private::sandbox::Exception;
 use quorate::data::{self, Text};
 use quorate::lease::Name;
 use quorate_host::__private::merge_commands;
@@ -33,7 +34,7 @@ impl Deployment {
         NAMES.into_iter().try_for_each(|it| self.write_text(it, None).map(drop))?;
         let backup = self.newest_backup(&self.members());
         // The leases that are renewed from now on are lost with the log.
-        self.is_wild = true;
+        self.lease_exception = Some(Exception::WritesAfterBackup);
         let alone = self.any_member();
         for _ in 0..self.world.rng.below(5) {
             let (name, at) = (self.world.rng.pick(NAMES), self.world.rng.pick([None, Some(alone)]));
@@ -68,12 +69,17 @@ impl Deployment {
             format!("a merge has brought {texts:?}")
         })?;
         self.sleep(self.settings.longest_lease())?;
-        (self.is_wild, self.console.is_quiet) = (false, false);
+        self.lease_exception = None;
+        self.console.is_quiet = false;
         Ok(())
     }
 
     /// Writes a new text with a quorum, or at a node that is cut off. Returns it if it was taken.
-    fn write_text(&mut self, to: &str, alone: Option<usize>) -> Result<Option<Text>, Violation> {
+    pub(in crate::nodes) fn write_text(
+        &mut self,
+        to: &str,
+        alone: Option<usize>,
+    ) -> Result<Option<Text>, Violation> {
         let text = Text::new(&self.world.queue.number().to_string()).expect("a short text");
         let command = Second(data::Command::Write { name: name(to), text: text.clone() });
         let Some(at) = alone else { return Ok(self.submit(GROUP, &command)?.ok().map(|_| text)) };
@@ -91,7 +97,7 @@ impl Deployment {
         Ok(None)
     }
 
-    fn read_text(&mut self, of: &str) -> Result<Vec<Text>, Violation> {
+    pub(in crate::nodes) fn read_text(&mut self, of: &str) -> Result<Vec<Text>, Violation> {
         let request = Request { number: 1, ask: Ask::Query(Second(Query::One { name: name(of) })) };
         Ok(match self.call_group(GROUP, &[request])?.body {
             ReplyBody::Answer(Second(Answer::Entry(entry))) => entry.texts,

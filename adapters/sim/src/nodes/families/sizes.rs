@@ -1,0 +1,98 @@
+//! Texts that make the state large, and the family `limits`: the data reach their limit, and a merge goes beyond it.
+
+use crate::nodes::Kind;
+use crate::nodes::deployment::Deployment;
+use crate::nodes::files::GROUP;
+use crate::nodes::notes::signed;
+use crate::nodes::signers::Purpose;
+use crate::nodes::state::AnyCommand;
+use crate::swarm::oracle::{Verdict, ensure};
+use quorate::client::broadcast;
+use quorate::data::{Command, Text};
+use quorate::lease::Name;
+use quorate::limits::{DOCUMENT, TEXT};
+use quorate_host::service::either::Extended::Second;
+
+/// How many texts are written at once, and the most such batches. A council takes one text at a time.
+const BATCH: u64 = 16;
+const MOST_BATCHES: u64 = 96;
+
+/// The command that writes a text of the greatest length.
+fn long_text(nth: u64) -> AnyCommand {
+    let name = Name::new(&format!("text {nth}")).expect("a short name");
+    let text = Text::new(&format!("{nth:0TEXT$}")).expect("it just fits");
+    Second(Command::Write { name, text })
+}
+
+impl Deployment {
+    /// The most bytes of texts that a run can afford.
+    pub(super) fn most_texts(&self) -> u64 {
+        let batch = if self.settings.kind == Kind::Council { 1 } else { BATCH };
+        MOST_BATCHES * batch * TEXT as u64
+    }
+
+    /// Sends texts of about so many bytes to the first group, which may refuse them.
+    pub(super) fn write_texts(&mut self, bytes: u64) -> Verdict {
+        let texts = bytes.div_ceil(TEXT as u64);
+        self.with_wide_links(&|it| {
+            if it.settings.kind == Kind::Council {
+                return (0..texts).try_for_each(|nth| it.sign_and_wait(long_text(nth)));
+            }
+            for first in (0..texts).step_by(BATCH as usize) {
+                let mut requests = Vec::new();
+                for nth in first..texts.min(first + BATCH) {
+                    requests.extend(it.session_with(&long_text(nth), false));
+                }
+                requests.iter_mut().zip(1..).for_each(|(it, number)| it.number = number);
+                it.call_group(GROUP, &requests)?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Sends a command to a council, and waits until its client is idle again.
+    fn sign_and_wait(&mut self, command: AnyCommand) -> Verdict {
+        let until = self.world.now + self.settings.patience();
+        self.wait(until, &|it| it.signers.is_idle(0))?;
+        let request = (broadcast::Kind::Command, signed(Kind::Council, command));
+        self.ask_signed((0, Purpose::Filler), GROUP, request)?;
+        self.wait(until, &|it| it.signers.is_idle(0)).map(drop)
+    }
+
+    fn set_limit(&mut self, bytes: u64) -> Verdict {
+        let command = Second(Command::SetLimit { bytes: bytes as u32 });
+        if self.settings.kind == Kind::Council {
+            return self.sign_and_wait(command);
+        }
+        let response = self.submit(GROUP, &command)?;
+        self.world.log(|| format!("a limit of {bytes} bytes is answered with {response:?}"));
+        Ok(())
+    }
+
+    /// The group fills its data up to a low limit, while a node without a quorum may take a change. The merge must bring that change.
+    pub(super) fn reach_limit(&mut self) -> Verdict {
+        self.fall_quiet()?;
+        let limit = self.world.rng.scaled(2 << 10, 64 << 10);
+        self.set_limit(limit)?;
+        let spare = self.spare_node()?;
+        let may_merge = self.settings.merges && self.normal_exception().is_none();
+        let mut taken = None;
+        if let Some(at) = spare.filter(|_| may_merge) {
+            taken = self.write_text("beyond", Some(at))?;
+        }
+        self.write_texts(2 * limit)?;
+        self.world
+            .log(|| format!("the data are at their limit; taken without a quorum: {taken:?}"));
+        self.end_episode()?;
+        let until = self.world.now + self.settings.patience();
+        while let Some(text) = &taken
+            && !self.read_text("beyond")?.contains(text)
+        {
+            ensure(self.world.now < until, "N8", || {
+                format!("the text {text:?} was answered, and is not merged into full data")
+            })?;
+            self.sleep(self.settings.election)?;
+        }
+        self.set_limit(DOCUMENT as u64 / 2)
+    }
+}
