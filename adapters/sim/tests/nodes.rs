@@ -31,7 +31,7 @@ fn each_family_reaches_its_situation_and_repeats_its_run() {
     for (name, line) in situations {
         let families = Families::named(name).unwrap();
         let run = |seed| run_nodes_with(families, seed, Kind::Raft, true);
-        let found = (0..8).map(run).find(|it| it.story.as_ref().unwrap().contains(line));
+        let found = (1..9).map(run).find(|it| it.story.as_ref().unwrap().contains(line));
         let first = found.unwrap_or_else(|| panic!("no run with {name} logs \"{line}\""));
         let second = run(first.seed);
         assert_eq!(first.hash, second.hash, "{name}");

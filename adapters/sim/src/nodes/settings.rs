@@ -135,11 +135,14 @@ impl Settings {
         // Linux lets the buffer of a socket grow with what a round trip carries, up to 4 MiB.
         let carried = conditions.link.rate.unwrap_or(0) * election / SECOND;
         let buffer = rng.scaled(64 << 10, 4 << 20).max(carried).min(4 << 20) as usize;
+        // The proofs of the members grow with each change, and would clog a connection of 1 KiB.
+        let sends_bulk =
+            conditions.families.has(Family::SlowLinks) || conditions.families.has(Family::Changes);
         Self {
             conditions,
             election,
             request: if self.kind.is_signed() { REQUEST / ELECTION * election } else { election },
-            window: if conditions.families.has(Family::SlowLinks) { buffer } else { self.window },
+            window: if sends_bulk { buffer } else { self.window },
             stretch: (election + round_trip + ELECTION / 2) / ELECTION,
             rarity: rng.scaled(200, 10_000),
             ..self
