@@ -133,6 +133,7 @@ impl Deployment {
             return self.replace_disk(at);
         }
         self.give_back(at);
+        self.nodes[at].damage = None;
         self.succeed(&[id])
     }
 
