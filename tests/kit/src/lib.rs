@@ -18,7 +18,7 @@ mod waiting;
 
 pub use plan::{Kind, Plan, Runtime, keys};
 pub use ports::free_addresses;
-pub use waiting::{PATIENCE, await_some, pause};
+pub use waiting::{PATIENCE, await_some, pause, succeeds_once};
 
 #[cfg(feature = "simulated")]
 pub mod drivers;

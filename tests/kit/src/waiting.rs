@@ -23,3 +23,11 @@ pub fn await_some<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
 pub fn pause(began: Instant, least: Duration) {
     thread::sleep((began.elapsed() / 4).clamp(least, 12 * least));
 }
+
+/// Repeats an attempt that a faulty product fails every time, and a correct one only while the machine is too slow.
+pub async fn succeeds_once(attempt: impl AsyncFn() -> bool) {
+    let began = Instant::now();
+    while !attempt().await {
+        assert!(began.elapsed() < PATIENCE, "no attempt has succeeded");
+    }
+}

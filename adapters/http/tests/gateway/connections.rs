@@ -1,9 +1,9 @@
 //! Clients that close half, pause, crowd the server, or wait while it ends.
 
-use super::{ANN, BOB, Served, rest_of, succeeds_once};
+use super::{ANN, BOB, Served, rest_of};
 use axum::routing::get;
 use quorate_http::{Router, serve_until};
-use quorate_kit::PATIENCE;
+use quorate_kit::{PATIENCE, succeeds_once};
 use std::future::pending;
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,13 +1,13 @@
 //! What the answers to an acquire promise, and requests that wait for a lease.
 
-use super::{ANN, BOB, Served, number, rest_of, succeeds_once};
+use super::{ANN, BOB, Served, number, rest_of};
 use quorate::lease::{Command, Response, Table};
 use quorate_host::client::session::{Asking, Heard, Next, Work};
 use quorate_host::clock::Clock;
 use quorate_host::service::lease::Query;
 use quorate_host::wire::frame::{Kind, value_of};
 use quorate_host::wire::protocol::{Reply, ReplyBody, Request};
-use quorate_kit::PATIENCE;
+use quorate_kit::{PATIENCE, succeeds_once};
 use quorate_tokio::GroupId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};

@@ -8,9 +8,8 @@ mod readiness;
 mod served;
 
 use quorate_host::service::lease::table;
-use quorate_kit::PATIENCE;
+use quorate_kit::{PATIENCE, succeeds_once};
 use served::{Served, alone, rest_of, start_node};
-use std::time::Instant;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
@@ -23,14 +22,6 @@ fn number(body: &str, name: &str) -> u64 {
     let rest =
         body.split_once(&format!("\"{name}\":")).unwrap_or_else(|| panic!("{name} in {body}")).1;
     rest.split(|c: char| !c.is_ascii_digit()).next().unwrap().parse().unwrap()
-}
-
-/// Repeats an attempt that a faulty product fails every time, and a correct one only while the machine is too slow.
-async fn succeeds_once(attempt: impl AsyncFn() -> bool) {
-    let began = Instant::now();
-    while !attempt().await {
-        assert!(began.elapsed() < PATIENCE, "no attempt has succeeded");
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -8,7 +8,7 @@ use quorate_kit::sockets::Nodes;
 use quorate_kit::{Kind, PATIENCE, Plan, Runtime};
 use quorate_tokio::application::{self, Hosted};
 use quorate_tokio::{Failure, Group, Handle, Service};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 /// The shop through the handle for any [`Service`].
@@ -71,12 +71,4 @@ pub(crate) async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
         }
     };
     assert!(timeout(PATIENCE, looking).await.is_ok(), "waited in vain for {what}");
-}
-
-/// Repeats an attempt that a faulty product fails every time, and a correct one only while the machine is too slow.
-pub(crate) async fn succeeds_once(attempt: impl AsyncFn() -> bool) {
-    let began = Instant::now();
-    while !attempt().await {
-        assert!(began.elapsed() < PATIENCE, "no attempt has succeeded");
-    }
 }

@@ -1,11 +1,11 @@
 //! Shutdown of nodes, and dropped connections.
 
-use crate::clients::{connect, figure, on_tokio, order, orders, raft, succeeds_once, until};
+use crate::clients::{connect, figure, on_tokio, order, orders, raft, until};
 use quorate_host::service::lease::table;
 use quorate_host::wire::frame::{self, Kind};
 use quorate_host::wire::protocol::{Ask, Hello, Request, Welcome};
 use quorate_kit::sockets::{Nodes, OnTokio};
-use quorate_kit::{PATIENCE, Runtime};
+use quorate_kit::{PATIENCE, Runtime, succeeds_once};
 use quorate_std::ask::status;
 use quorate_tokio::Node;
 use std::io::Write as _;

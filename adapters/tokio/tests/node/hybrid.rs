@@ -1,12 +1,12 @@
 //! Tests of groups that tolerate lying members, with nodes on tokio and nodes on threads.
 
-use crate::clients::{acquire, name, succeeds_once, until};
+use crate::clients::{acquire, name, until};
 use quorate::lease::{Custody, Response, Table, custody};
 use quorate_host::config::settings::Settings;
 use quorate_host::service::lease::table;
 use quorate_host::wire::diagnostics;
 use quorate_kit::sockets::{CLERK, Nodes, State, clerk, with_clerk};
-use quorate_kit::{Kind, PATIENCE, Plan, Runtime, keys};
+use quorate_kit::{Kind, PATIENCE, Plan, Runtime, keys, succeeds_once};
 use quorate_tokio::hybrid::{Config, Logger, Node};
 use quorate_tokio::{CriticalHandle, Failure, answer};
 use std::sync::{Arc, Mutex};

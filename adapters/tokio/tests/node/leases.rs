@@ -1,11 +1,11 @@
 //! Leases that a service holds through its handle.
 
-use crate::clients::{connect, name, on_tokio, raft, succeeds_once};
+use crate::clients::{connect, name, on_tokio, raft};
 use quorate::id::Index;
 use quorate::lease::{Change, Event, Response, Table};
 use quorate_host::service::lease::{Answer, Query};
-use quorate_kit::PATIENCE;
 use quorate_kit::sockets::State;
+use quorate_kit::{PATIENCE, succeeds_once};
 use quorate_tokio::{NotHeld, Watch, Watched};
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
