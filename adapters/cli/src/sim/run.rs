@@ -4,6 +4,7 @@ use crate::output::report;
 use crate::threads::boxed;
 use crate::verdict::{Failure, conclude};
 use clap::{Args, ValueEnum};
+use quorate::__private::sandbox::{Families, Family};
 use quorate_sim::nodes::Kind;
 use quorate_sim::swarm::Shrunk;
 use quorate_sim::swarm::counts::Counts;
@@ -63,6 +64,9 @@ pub(crate) struct Run {
     /// With --lifetime: replace so many nodes, in the smallest group that tolerates a fault [default: each seed chooses 12 to 40].
     #[arg(long, value_name = "N", requires = "lifetime", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub(super) replacements: Option<u32>,
+    /// With --machine member or node: also draw these families of faults, which the protocols do not survive yet. Write `all`, or names between commas.
+    #[arg(long, value_name = "NAMES", conflicts_with = "lifetime", value_parser = families)]
+    pub(super) faults: Option<Families>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
@@ -147,6 +151,11 @@ fn kind(name: &str) -> Result<Kind, &'static str> {
     Kind::named(name).ok_or("write raft, hybrid, council, cluster or hybrid-cluster")
 }
 
+fn families(names: &str) -> Result<Families, String> {
+    let known = Family::ALL.map(Family::name).join(", ");
+    Families::named(names).ok_or(format!("write `all`, or some of {known}"))
+}
+
 pub(super) fn range(text: &str) -> Result<(u64, u64), String> {
     let advice = "write FIRST..END, such as 0..2000";
     let (first, end) = text.split_once("..").ok_or(advice)?;
@@ -187,6 +196,9 @@ impl Run {
         }
         if self.lifetime && self.machine != Machine::Node {
             return Some("--lifetime");
+        }
+        if self.faults.is_some() && !matches!(self.machine, Machine::Member | Machine::Node) {
+            return Some("--faults");
         }
         let asked = match self.machine {
             Machine::Raft | Machine::Replica => vec![("--liars", self.liars.is_some())],

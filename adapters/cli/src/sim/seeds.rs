@@ -4,6 +4,8 @@
 use super::run::{Machine, Run, cpu_seconds};
 use crate::output::report;
 use crate::threads::at_once;
+use quorate::__private::sandbox::Families;
+use quorate_sim::__private::{run_member_with, run_nodes_with};
 use quorate_sim::byzantine::hosted;
 use quorate_sim::{byzantine, hybrid, member, nodes, partition};
 use std::process::ExitCode;
@@ -155,6 +157,7 @@ impl Report for byzantine::Report {
 
 /// Runs the seeds of a machine, several at a time. The last line that it prints is the result.
 pub(super) fn run(asked: &Run) -> ExitCode {
+    let families = asked.faults.unwrap_or(Families::USUAL);
     match asked.machine {
         Machine::Node if asked.lifetime => run_with(asked, |seed, story| {
             let kinds = nodes::Kind::REPLACEABLE;
@@ -162,10 +165,12 @@ pub(super) fn run(asked: &Run) -> ExitCode {
             nodes::run_lifetime(seed, kind, asked.replacements, story)
         }),
         Machine::Node => run_with(asked, |seed, story| {
-            nodes::run_kind(seed, asked.kind.unwrap_or(nodes::Kind::of(seed)), story)
+            run_nodes_with(families, seed, asked.kind.unwrap_or(nodes::Kind::of(seed)), story)
         }),
         Machine::Partition => run_with(asked, partition::run),
-        Machine::Member => run_with(asked, |seed, story| member::run(seed, asked.liars, story)),
+        Machine::Member => {
+            run_with(asked, |seed, story| run_member_with(families, seed, asked.liars, story))
+        }
         Machine::Group => run_with(asked, |seed, story| match asked.members {
             Some(members) => hybrid::run_among(seed, members, asked.liars, story),
             None => hybrid::run(seed, asked.liars, story),
@@ -216,6 +221,7 @@ fn tell_failure(asked: &Run, seed: u64, oracle: &str, what: &str, story: &str) {
     let flag = asked.liars.map_or(String::new(), |liars| format!(" --liars {liars}"));
     let flag = flag + &asked.members.map_or(String::new(), |it| format!(" --members {it}"));
     let flag = flag + &asked.kind.map_or(String::new(), |it| format!(" --kind {it}"));
+    let flag = flag + &asked.faults.map_or(String::new(), |it| format!(" --faults {it}"));
     let flag = flag + if asked.lifetime { " --lifetime" } else { "" };
     let flag =
         flag + &asked.replacements.map_or(String::new(), |it| format!(" --replacements {it}"));

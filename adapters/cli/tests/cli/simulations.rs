@@ -48,10 +48,24 @@ fn an_option_without_effect_on_the_machine_is_refused() {
         ("--liars 2", "--liars"),
         ("--kind raft", "--kind"),
         ("--lifetime", "--lifetime"),
+        ("--machine group --faults all", "--faults"),
     ] {
         let line = quorate(&format!("sim run --seeds 0..1 {flags}")).failed(2);
         assert!(line.starts_with(&format!("{named} cannot be used with ")), "{line}");
     }
+}
+
+#[test]
+fn a_family_of_faults_is_drawn_only_if_it_is_named() {
+    let run = "sim run --machine member --seeds 0..1 --story";
+    assert!(!quorate(run).done().contains("ClockSet"));
+    let folder = tempfile::tempdir().unwrap();
+    let out = folder.path().display();
+    let ran = quorate(&format!("{run} --faults wall-clocks --out {out}"));
+    assert!(ran.out.contains("ClockSet") || ran.out.contains("--faults wall-clocks"), "{ran:?}");
+
+    let ran = quorate(&format!("{run} --faults clocks"));
+    assert!(ran.code == Some(2) && ran.err.contains("wall-clocks, changes"), "{ran:?}");
 }
 
 #[test]
