@@ -44,7 +44,7 @@ pub(super) enum Purpose {
     Lease(Claim),
     Guest,
     Members,
-    /// Nobody reads the answer.
+    /// The client ignores the answer.
     Filler,
 }
 

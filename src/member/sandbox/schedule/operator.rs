@@ -280,7 +280,7 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         };
         let knows =
             |it: &Member<M>| it.own.node == node || it.voters().any(|it| it == node) == is_wanted;
-        // The last member has nobody to tell it.
+        // The operator believes a change only if another correct member runs and shows it.
         let has_witness = self.correct().flatten().any(|it| it.own.node != node);
         if has_witness && self.correct().all(|it| it.is_some_and(knows)) {
             return self.end_change();
