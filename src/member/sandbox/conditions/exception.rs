@@ -1,4 +1,4 @@
-//! The only cases in which the oracles of safety and of healing ask for less.
+//! The cases in which the oracles of safety and of healing ask for less, even with all families of faults on.
 
 /// A case that no protocol survives. A schedule avoids it, or its oracle names it where it leaves a check out.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
