@@ -95,6 +95,10 @@ pub use state_machine::{Position, StateMachine};
 /// The parts of a member that our servers share. They may change with any release.
 #[doc(hidden)]
 pub mod __private {
+    pub mod agreement {
+        pub use crate::rules::agreement::*;
+    }
+
     pub mod certificates {
         pub use crate::certificates::*;
     }

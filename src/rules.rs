@@ -13,12 +13,13 @@
 //! | 5 | In a cluster of `quorate-host`, a new group is founded by the present nodes, also by those that have replaced others. No state of this crate changes. |
 //! | 6 | The directory of such a cluster lists its nodes, and which of them have each group. Its councils accept requests that share a signature. In a group with Raft and PBFT, the limit of uncommitted entries counts proposals, and a [report](crate::group::Report) may have gaps. |
 //! | 7 | A group with Raft and PBFT that has used all its [seats](crate::group::Seat) gives those of former members again. If too many of its members are [in doubt](crate::group::Group::with_time_in_doubt) about an outage, that does not count. The directory of a cluster of such groups does so for its nodes, and can cancel a move. A group with Raft alone can [reuse its founders' slots](crate::replica::Replica::reuse_founders_slots). An opening appoints the leader, and a request may be a [batch](crate::group::Decree::Batch). The directory of either kind of cluster can begin one lost group anew. That of a hybrid cluster also keeps the clients of all groups, and changes the addresses of nodes. Once it has these rules, the votes of all other groups on a node may share a signature. |
+//! | 8 | A [`Member`](crate::member::Member) stops before a command that it cannot read, and its snapshot contains the version of the application. |
 //!
 //! Rules 1 to 7 are released, and never change. All changes until the next release share the number 8.
 //!
 //! [`Custody`](crate::lease::Custody), [`Data`](crate::data::Data) and [`Charter`](crate::group::Charter) have a number.
 //!
-//! **What a host must do.** The hosts in `quorate-host` do all of this.
+//! **What a host must do.** [`Member`](crate::member::Member) and the hosts in `quorate-host` do all of this.
 //!
 //! 1. Begin every replica of a log with the same number, also after a restart.
 //! 2. Submit [`raise_rules`](crate::StateMachine::raise_rules) only when the programs of all members know the number.
@@ -38,12 +39,30 @@
 //! assert_eq!(data.rules_number(), Some(RulesNumber::NEWEST));
 //! ```
 
+pub(crate) mod agreement;
+mod edition;
+
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::id::ClientId;
 use core::fmt;
 
 /// The client in whose name the members of a group raise its rules number. No other client may use this ID.
 pub const RAISER: ClientId = ClientId::new(u64::from_be_bytes(*b"quorules"));
+
+/// When a member agrees to raise the rules number of its group, and the version of its application. After the raise, older programs
+/// refuse the member's files.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+#[non_exhaustive]
+pub enum Policy {
+    /// Once the programs of all members know the newer ones.
+    #[default]
+    Raise,
+    /// Never, so that every member can return to an older program.
+    Keep,
+    /// Once the programs of a quorum know the newer ones, for a group in which a member stays silent. A member with an
+    /// older program cannot follow the log from then on. Where members may lie, `f + 1` members need this policy.
+    Force,
+}
 
 /// A rules number that this program knows. See [the module](self).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -62,9 +81,11 @@ impl RulesNumber {
     pub(crate) const SIXTH: Self = Self(6);
     /// The rules with which a group gives its seats again.
     pub(crate) const SEVENTH: Self = Self(7);
+    /// The rules with which a [`Member`](crate::member::Member) skips no command.
+    pub(crate) const EIGHTH: Self = Self(8);
     /// The newest rules that this program knows. A later version may have a higher number here, so store the number with
     /// which a log begins.
-    pub const NEWEST: Self = Self(7);
+    pub const NEWEST: Self = Self(8);
 
     /// The rules of this number. `None` if this program does not know them.
     #[must_use]

@@ -51,7 +51,7 @@ impl Position {
 /// A replicated state machine: equal states given equal commands become equal states.
 ///
 /// An implementation must not read a clock. A replica that applies an entry later must reach the same state,
-/// so the time to use is [`Position::stamp`].
+/// so the time to use is [`Position::stamp`]. A state that wraps another one passes every call and constant on to it.
 ///
 /// ```
 /// use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
@@ -163,6 +163,13 @@ pub trait StateMachine {
         false
     }
 
+    /// Whether a command can only make the state smaller. While the state is larger than its limit, a leader takes no other command.
+    /// With `None` the leader guesses: it takes a command of at most 128 bytes, as long as there is room for a wrong guess.
+    #[must_use]
+    fn shrinks_state(_: &Self::Command) -> Option<bool> {
+        None
+    }
+
     /// The members of the council that replicates this state, if the state itself decides them. A council executes
     /// nothing more once they are not its own members. Others ignore this.
     fn council(&self) -> Option<Members> {
@@ -171,7 +178,6 @@ pub trait StateMachine {
 
     /// Whether the next council must not know this client's last request, because the number has another owner there. A council asks when
     /// it ends.
-    /// A state that wraps another one passes this call on.
     fn has_new_owner(&self, _client: ClientId) -> bool {
         false
     }
@@ -209,21 +215,29 @@ pub trait StateMachine {
         RulesNumber::FIRST
     }
 
+    /// The version of the application in this program. Raise it in each release that has a new command, or applies one differently.
+    /// The [`Member`](crate::member::Member)s of a group raise its version once all of them have this one.
+    #[must_use]
+    fn newest_version() -> u32 {
+        1
+    }
+
     /// The version of the application that the group has. It rises like the rules number, by a command that also raises that.
-    /// A state that wraps another one passes this call on.
     fn group_version(&self) -> u32 {
         1
     }
 
-    /// The lowest version whose programs can read this command.
-    /// A state that wraps another one passes this call on.
+    /// The group has this version from the present entry on. A [`Member`](crate::member::Member) says so when the version rises, and
+    /// after each [`restore`](Self::restore).
+    fn set_group_version(&mut self, _: u32) {}
+
+    /// The lowest version whose programs can read this command. A group with a lower version refuses the command.
     #[must_use]
     fn command_version(_: &Self::Command) -> u32 {
         1
     }
 
     /// Whether the last command has left the state unusable. Its entry then counts as not applied, and the member stops.
-    /// A state that wraps another one passes this call on.
     #[inline]
     fn has_failed(&self) -> bool {
         false

@@ -1,18 +1,19 @@
 //! How a group is founded, and how one of its members starts.
 
 use super::frames::Checksum;
-use super::{Keys, NoKeys, PublicKey};
+use super::{Keys, NoKeys, PublicKey, State};
 use crate::bounded::{List, Map};
 use crate::codec::{Codec, NoRoom, Sink};
 use crate::id::{ClientId, GroupId, Members, NodeId, Slot};
 use crate::limits::{ARE_IGNORED, COMMAND, FRAME, IS_INLINE, Limits, MOST};
-use crate::rules::RulesNumber;
+use crate::rules::agreement::Agreement;
+use crate::rules::{Policy, RulesNumber};
 use crate::time::Span;
 use crate::{group, raft};
 use core::fmt;
 
-/// The rules of every group of such members.
-pub(super) const RULES: RulesNumber = RulesNumber::SEVENTH;
+/// The rules with which every group of such members begins.
+pub(super) const FIRST_RULES: RulesNumber = RulesNumber::SEVENTH;
 /// The most bytes that a frame needs beside its entries, and that an entry weighs beside its command.
 const AROUND_ENTRIES: usize = 192;
 const AROUND_COMMAND: usize = 128;
@@ -52,7 +53,7 @@ impl Node {
 
 /// A group as it was founded. All its members and clients have the same, also those that come later.
 ///
-/// Only the timeout, the degraded mode, the clients and the contacts may differ or change. Members ignore a node that differs in anything else, and refuse
+/// Only the timeout, the degraded mode, the clients, the contacts and the policy for upgrades may differ or change. Members ignore a node that differs in anything else, and refuse
 /// such files.
 ///
 /// ```
@@ -72,6 +73,7 @@ pub struct Config {
     pub(super) frame: usize,
     pub(super) degraded: Option<group::degraded::Config>,
     limits: Limits,
+    upgrades: Policy,
     /// What a builder method could not take.
     error: Option<ConfigError>,
 }
@@ -89,6 +91,7 @@ impl Config {
             frame: FRAME.min(1_232),
             degraded: None,
             limits: MOST,
+            upgrades: Policy::Raise,
             error: None,
         }
         .with_contacts(founders);
@@ -157,6 +160,14 @@ impl Config {
         self
     }
 
+    /// When this member agrees to raise the group's [rules number](crate::rules) and [version](crate::StateMachine::newest_version).
+    /// By default it does so once all members have the newer program. No member can return to an older one afterwards.
+    #[must_use]
+    pub const fn with_upgrades(mut self, policy: Policy) -> Self {
+        self.upgrades = policy;
+        self
+    }
+
     /// The most bytes of a command's encoding: 320 fewer than a frame has, and at most [`COMMAND`]. A critical one has at most 8 KiB.
     #[must_use]
     pub fn longest_command(&self) -> usize {
@@ -167,6 +178,11 @@ impl Config {
         let room = self.frame.saturating_sub(AROUND_ENTRIES);
         let batch_bytes = self.limits.batch_bytes.min(room.try_into().unwrap_or(u32::MAX));
         Limits { batch_bytes, chunk: self.limits.chunk.min(room), ..self.limits }
+    }
+
+    /// The part in upgrades of the member in this slot.
+    pub(super) fn agreement<S: State, P: Clone>(&self, me: Slot) -> Agreement<P> {
+        Agreement::new(me, self.upgrades).of_version(S::newest_version())
     }
 
     pub(super) fn founding_slots(&self) -> Members {
@@ -218,7 +234,7 @@ impl Config {
             chunk,
             ..
         } = self.limits();
-        (self.group, RULES, self.operator, batch_bytes).encode(sink)?;
+        (self.group, FIRST_RULES, self.operator, batch_bytes).encode(sink)?;
         [
             members,
             runs,

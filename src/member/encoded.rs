@@ -1,14 +1,23 @@
 //! The user's state machine behind commands that are bytes. So a queue needs no room for the largest command of any type.
 //!
 //! A merge enters the log in pieces that fit a command, and takes effect with the last one.
+//!
+//! **No answered command is skipped.** A member puts a command into the log, or helps to order it, only if it [admits](Encoded::admit) the
+//! command. So from rules 8 on, some correct member could read each command of the log. A member that cannot read one has an older
+//! program, and stops before it. If it went on, its state would lack the command for good, and its reads would show that.
+//! A log may hold any bytes before the raise to rules 8. Those that are no command of the group's version have no effect, because
+//! members with the former release cannot read them.
 
-use super::config::RULES;
+use super::Stop;
+use super::config::FIRST_RULES;
+use super::requests::Unfit;
 use crate::bounded::List;
 use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, decode_all, digest};
 use crate::hlc::Stamp;
-use crate::id::ClientId;
+use crate::id::{ClientId, Index, Members};
 use crate::limits::{COMMAND, DOCUMENT};
 use crate::rules::RulesNumber;
+use crate::rules::agreement::{Edition, Numbers};
 use crate::state_machine::{Position, StateMachine};
 
 /// A [`StateMachine`] that can be cloned, and whose commands have a [`Codec`]. Every such type has this trait.
@@ -20,6 +29,9 @@ pub(super) type CommandBytes = List<u8, COMMAND>;
 /// The encoding of a merge.
 pub(super) type LongBytes = List<u8, { 2 * DOCUMENT }>;
 
+/// Begins a snapshot with an edition. No list of pieces begins like this, so a program with rules 7 refuses the snapshot.
+const NUMBERED: [u8; 5] = [0xff, 0, 0, 0, 0];
+
 /// What the log holds.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 #[allow(clippy::large_enum_variant, reason = "without an allocator, bytes must be inline")]
@@ -30,35 +42,93 @@ pub(super) enum Command {
     Piece { of: u64, offset: u32, is_last: bool, bytes: CommandBytes },
     /// The command that is due, whatever its length.
     Due,
+    /// The members have agreed on this edition.
+    Raise(Numbers),
 }
 
-crate::impl_codec!(enum Command { 0 => Whole(bytes), 1 => Piece { of, offset, is_last, bytes }, 2 => Due });
+crate::impl_codec!(enum Command {
+    0 => Whole(bytes),
+    1 => Piece { of, offset, is_last, bytes },
+    2 => Due,
+    3 => Raise(to),
+});
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Encoded<S> {
     pub(super) inner: S,
     /// The pieces of the merge that is under way.
     pub(super) pieces: LongBytes,
+    edition: Edition,
+    /// Whether a leader may lie. No follower can check a piece, so the pieces of such a leader may form any bytes.
+    pub(super) has_liars: bool,
+    /// Whether this program has met an entry or a snapshot that it cannot read.
+    is_outdated: bool,
 }
 
 impl<S: State> Encoded<S> {
     #[inline(always)]
     pub(super) const fn new(inner: S) -> Self {
-        Self { inner, pieces: List::new() }
+        Self {
+            inner,
+            pieces: List::new(),
+            edition: Edition::new(FIRST_RULES, 1),
+            has_liars: false,
+            is_outdated: false,
+        }
     }
 
-    /// The command in these bytes, if a client may send it.
+    pub(super) const fn edition(&self) -> Edition {
+        self.edition
+    }
+
+    /// Whether the log holds only commands that a correct member has admitted.
+    pub(super) fn skips_nothing(&self) -> bool {
+        self.edition.rules >= RulesNumber::EIGHTH
+    }
+
+    /// Why the member must not go on with this state.
+    pub(super) fn why_unusable(&self) -> Option<Stop> {
+        if self.is_outdated {
+            Some(Stop::OlderProgram)
+        } else {
+            self.inner.has_failed().then_some(Stop::StateFailed)
+        }
+    }
+
+    /// The command in these bytes, if a client may send it to some group.
     pub(super) fn decode(bytes: &[u8]) -> Option<S::Command> {
-        decode_all(bytes)
-            .ok()
-            .filter(|it| S::rules_raised_by(it).is_none() && S::rules_needed_by(it) <= RULES)
+        decode_all(bytes).ok().filter(|it| S::rules_raised_by(it).is_none())
+    }
+
+    /// The command in these bytes, if the programs of all members can read it.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    pub(super) fn admit(&self, bytes: &[u8]) -> Result<S::Command, Unfit> {
+        let command = Self::decode(bytes).ok_or(Unfit::Invalid)?;
+        if self.allows(&command) { Ok(command) } else { Err(Unfit::TooNew) }
+    }
+
+    /// Whether the group has the rules and the version for a command. A program that declares no version could never raise it, so all its
+    /// commands count as those of version 1.
+    fn allows(&self, command: &S::Command) -> bool {
+        S::rules_needed_by(command) <= self.edition.rules
+            && S::command_version(command).min(S::newest_version()) <= self.group_version()
+    }
+
+    /// Reads a command of the log. `is_checked` says that from rules 8 on a correct member has admitted these bytes.
+    fn read(&mut self, bytes: &[u8], is_checked: bool) -> Option<S::Command> {
+        let command = Self::decode(bytes);
+        if !(is_checked && self.skips_nothing()) {
+            return command.filter(|it| self.allows(it));
+        }
+        self.is_outdated |= command.is_none();
+        command
     }
 
     /// The user's command that takes effect with this entry.
     fn complete(&mut self, at: Position, command: &Command) -> Option<S::Command> {
         match *command {
-            Command::Whole(ref bytes) => Self::decode(bytes),
-            Command::Due => self.inner.due().filter(|it| it.0 <= at.stamp).map(|it| it.1),
+            Command::Whole(ref bytes) => self.read(bytes, true),
+            Command::Due => self.due_command().filter(|it| it.0 <= at.stamp).map(|it| it.1),
             Command::Piece { of, offset, is_last, ref bytes } => {
                 self.pieces.truncate(offset as usize);
                 self.pieces.extend(bytes).ok()?;
@@ -66,9 +136,46 @@ impl<S: State> Encoded<S> {
                 let whole = is_last
                     .then(|| core::mem::take(&mut self.pieces))
                     .filter(|it| digest(it) == of)?;
-                Self::decode(&whole)
+                self.read(&whole, !self.has_liars)
             }
+            Command::Raise(to) => self.raise(to),
         }
+    }
+
+    fn due_command(&self) -> Option<(Stamp, S::Command)> {
+        self.inner.due().filter(|it| self.allows(&it.1))
+    }
+
+    /// The edition with these numbers, if this program can work with it.
+    fn follow(&mut self, numbers: Numbers) -> Option<Edition> {
+        let edition = numbers.known().filter(|it| it.version <= S::newest_version().max(1));
+        self.is_outdated |= edition.is_none();
+        edition
+    }
+
+    /// Raises the edition. Returns the command that raises the rules number of the user's state, if that has one.
+    #[cold]
+    fn raise(&mut self, to: Numbers) -> Option<S::Command> {
+        let before = self.edition;
+        self.edition = self.follow(to)?.join(before);
+        let Edition { rules, version, .. } = self.edition;
+        if version > before.version {
+            self.inner.set_group_version(version);
+        }
+        if rules == before.rules {
+            return None;
+        }
+        S::raise_rules(rules).or_else(|| {
+            self.inner.set_rules_number(rules);
+            None
+        })
+    }
+
+    /// The edition with which a snapshot begins.
+    fn edition_in(&mut self, bytes: &mut &[u8]) -> Result<Edition, Malformed> {
+        let Some(rest) = bytes.strip_prefix(&NUMBERED) else { return Ok(FIRST_RULES.into()) };
+        *bytes = rest;
+        self.follow(Numbers::decode(bytes)?).ok_or(Malformed)
     }
 }
 
@@ -78,6 +185,7 @@ impl<S: State> StateMachine for Encoded<S> {
     type Response = Option<S::Response>;
 
     const MEASURES_TIME: bool = S::MEASURES_TIME;
+    const IGNORES_TIME: bool = S::IGNORES_TIME;
 
     fn apply(&mut self, at: Position, command: &Command) -> Self::Response {
         self.complete(at, command).map(|it| self.inner.apply(at, &it))
@@ -87,6 +195,16 @@ impl<S: State> StateMachine for Encoded<S> {
         self.complete(at, command).map(|it| self.inner.apply_for(client, at, &it))
     }
 
+    fn apply_request(
+        &mut self,
+        request: (ClientId, u64),
+        at: Position,
+        command: &Command,
+    ) -> Self::Response {
+        self.complete(at, command).map(|it| self.inner.apply_request(request, at, &it))
+    }
+
+    /// Exact, so the user's estimate is not needed.
     fn weight(command: &Command) -> u64 {
         Count::of(command) as u64
     }
@@ -95,21 +213,103 @@ impl<S: State> StateMachine for Encoded<S> {
         self.inner.leader_changed(at);
     }
 
-    fn due(&self) -> Option<(Stamp, Command)> {
-        self.inner.due().map(|it| (it.0, Command::Due))
+    fn group_begins(&mut self, after: Index) {
+        self.inner.group_begins(after);
     }
 
+    fn due(&self) -> Option<(Stamp, Command)> {
+        self.due_command().map(|it| (it.0, Command::Due))
+    }
+
+    fn resize(&mut self, room: usize) -> bool {
+        self.inner.resize(room)
+    }
+
+    fn shrinks_state(command: &Command) -> Option<bool> {
+        match command {
+            Command::Whole(bytes) => S::shrinks_state(&Self::decode(bytes)?),
+            _ => None,
+        }
+    }
+
+    fn council(&self) -> Option<Members> {
+        self.inner.council()
+    }
+
+    fn has_new_owner(&self, client: ClientId) -> bool {
+        self.inner.has_new_owner(client)
+    }
+
+    fn entries_taken_by(command: &Command) -> u64 {
+        match command {
+            Command::Whole(bytes) => Self::decode(bytes).map_or(1, |it| S::entries_taken_by(&it)),
+            _ => 1,
+        }
+    }
+
+    /// The user's state follows this number.
     fn rules_number(&self) -> Option<RulesNumber> {
-        Some(RULES)
+        Some(self.edition.rules)
+    }
+
+    fn set_rules_number(&mut self, rules: RulesNumber) {
+        self.edition.rules = rules;
+        self.inner.set_rules_number(rules);
+    }
+
+    fn raise_rules(to: RulesNumber) -> Option<Command> {
+        Some(Command::Raise(Edition::from(to).into()))
+    }
+
+    fn rules_raised_by(command: &Command) -> Option<RulesNumber> {
+        let Command::Raise(to) = command else { return None };
+        Some(RulesNumber::new(to.rules).unwrap_or(RulesNumber::NEWEST))
+    }
+
+    /// Every program stores any bytes, and an old log may hold any. [`admit`](Self::admit) asks the user's state.
+    fn rules_needed_by(_: &Command) -> RulesNumber {
+        RulesNumber::FIRST
+    }
+
+    fn newest_version() -> u32 {
+        S::newest_version()
+    }
+
+    fn group_version(&self) -> u32 {
+        self.edition.version.max(self.inner.group_version())
+    }
+
+    fn set_group_version(&mut self, version: u32) {
+        self.edition.version = version;
+        self.inner.set_group_version(version);
+    }
+
+    /// As [`rules_needed_by`](Self::rules_needed_by).
+    fn command_version(_: &Command) -> u32 {
+        1
+    }
+
+    fn has_failed(&self) -> bool {
+        self.is_outdated || self.inner.has_failed()
     }
 
     fn snapshot<K: Sink + ?Sized>(&self, sink: &mut K) -> Result<(), NoRoom> {
+        if self.edition != FIRST_RULES.into() {
+            sink.put(&NUMBERED)?;
+            Numbers::from(self.edition).encode(sink)?;
+        }
         self.pieces.encode(sink)?;
         self.inner.snapshot(sink)
     }
 
+    /// The replica has checked the digest of these bytes. So if the user's state refuses them, another program has written them.
     fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
+        let edition = self.edition_in(&mut bytes)?;
         let pieces = Codec::decode(&mut bytes)?;
-        self.inner.restore(bytes).map(|()| self.pieces = pieces)
+        self.inner.restore(bytes).inspect_err(|Malformed| self.is_outdated = true)?;
+        self.inner.set_group_version(edition.version);
+        self.pieces = pieces;
+        self.edition = edition;
+        Ok(())
     }
 }

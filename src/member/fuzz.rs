@@ -71,7 +71,7 @@ impl<S: State> Observer<S> for Checks<'_, S> {
 
     fn applied(&mut self, node: NodeId, at: Position, state: &S) -> Result<(), Finding> {
         let (index, mut copy) = (at.entry.index, self.first.clone());
-        copy.set_rules_number(super::config::RULES);
+        copy.set_rules_number(super::config::FIRST_RULES);
         let restores = |it: &Vec<u8>| {
             copy.restore(it).is_ok() && (self.holds)(&copy) && snapshot(&copy).as_ref() == Some(it)
         };

@@ -142,6 +142,11 @@ pub enum Stop {
     Inconsistent(event::Stopped),
     /// Without an allocator: a step had more to do than the member has room for. That is like a crash, so start it again from its files.
     NoRoom,
+    /// The group has a command, a snapshot, a [version](crate::StateMachine::newest_version) or rules that this program does not know.
+    /// The member goes on from its files when a newer program starts it.
+    OlderProgram,
+    /// The state [has failed](crate::StateMachine::has_failed) at a command. The member applies that command again at its next start.
+    StateFailed,
 }
 
 const REPLACE: &str = "remove this node from the group, and let it join with empty files, a new id and, if it has a key, a new one";
@@ -150,6 +155,8 @@ impl fmt::Display for Stop {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let what = match self {
             Self::NoRoom => return f.write_str("a step has run out of room; restart the member"),
+            Self::OlderProgram => return f.write_str("this program cannot read what the group has committed; start the newer program on the same files"),
+            Self::StateFailed => return f.write_str("a command has left the state unusable; mend the state machine, and start the member on the same files"),
             Self::LostDisk => "this node has taken part with other files",
             Self::OlderDisk => "the files lack what this node had stored",
             Self::OtherGroup => "the files belong to another group",
@@ -188,7 +195,7 @@ impl fmt::Display for RecoverError {
             Self::OtherConfig => f.write_str("the files were written with another group id, other founders, limits or modes; start with the former ones"),
             Self::NoWallClock => f.write_str("a hybrid member needs the wall clock; give it `Now::both`"),
             Self::Damaged => write!(f, "the files are damaged, or no member's; if they are the right ones, {REPLACE}"),
-            Self::Unreadable => f.write_str("this program cannot read the files; start the program that wrote them"),
+            Self::Unreadable => f.write_str("this program cannot read the files; start the program that wrote them, or a newer one"),
         }
     }
 }

@@ -10,6 +10,7 @@ use super::records::{Found, Kind, Seal};
 use super::{Bytes, Output, Receipt};
 use crate::codec::{Codec, NoRoom, Sink};
 use crate::limits::{FRAME, by_backend};
+use crate::time::Instant;
 use crate::{pbft, raft};
 use core::mem::take;
 
@@ -25,6 +26,15 @@ pub(super) struct Written {
     pub(super) council: Option<(u32, pbft::Receipt)>,
     pub(super) checkpoint: Option<(u32, pbft::Checkpoint)>,
     pub(super) change: Option<u64>,
+}
+
+/// The sync that is under way.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+struct Sync {
+    /// The last seal that it covers.
+    number: u64,
+    written: Written,
+    began: Instant,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -45,7 +55,7 @@ pub(super) struct Journal {
     image: Option<u64>,
     /// Whether an image of this start is durable.
     is_open: bool,
-    syncing: Option<(u64, Written)>,
+    syncing: Option<Sync>,
     /// For the next sync.
     pub(super) written: Written,
 }
@@ -75,6 +85,11 @@ impl Journal {
 
     pub(super) const fn is_syncing(&self) -> bool {
         self.syncing.is_some()
+    }
+
+    /// When the sync that is under way began.
+    pub(super) fn syncs_since(&self) -> Option<Instant> {
+        self.syncing.as_ref().map(|it| it.began)
     }
 
     /// Whether the present step has written a record.
@@ -131,10 +146,10 @@ impl Context<'_> {
 
     /// Takes the end of a sync, and returns what it has made durable.
     pub(super) fn confirm(&mut self, receipt: Receipt) -> Option<Written> {
-        let (number, written) = self
+        let Sync { number, written, .. } = self
             .journal
             .syncing
-            .take_if(|it| (self.own.run.number, it.0) == (receipt.run, receipt.number))?;
+            .take_if(|it| (self.own.run.number, it.number) == (receipt.run, receipt.number))?;
         self.journal.durable = Some(number);
         if self.journal.image.take_if(|it| *it <= number).is_some() {
             self.journal.is_open = true;
@@ -165,7 +180,11 @@ impl Context<'_> {
         }
         let it = &mut *self.journal;
         if it.syncing.is_none() && !it.is_durable(it.sealed) {
-            it.syncing = Some((it.sealed, take(&mut it.written)));
+            it.syncing = Some(Sync {
+                number: it.sealed,
+                written: take(&mut it.written),
+                began: self.now.mono,
+            });
             self.output(Output::Sync(Receipt {
                 run: self.own.run.number,
                 number: self.journal.sealed,

@@ -12,6 +12,7 @@ use crate::limits::MOST;
 use crate::membership::roster;
 use crate::raft::{self, Message, Snapshot, Write};
 use crate::replica::{Entry, Header, Output, Replica};
+use crate::state_machine::StateMachine;
 
 pub(super) type Entries = List<Entry<Command>, { MOST.batch }>;
 type Stored<'a> = (Snapshot, &'a [u8]);
@@ -60,7 +61,7 @@ pub(super) fn recover<S: State>(
     snapshot: Option<Stored<'_>>,
     records: Records<'_>,
 ) -> Result<(), Malformed> {
-    replica.first_state().inner.set_rules_number(super::config::RULES);
+    replica.first_state().set_rules_number(super::config::FIRST_RULES);
     if let Some((snapshot, bytes)) = snapshot {
         replica.resume(snapshot, bytes).map_err(|_| Malformed)?;
     }

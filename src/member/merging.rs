@@ -10,7 +10,7 @@ use super::journal::Written;
 use super::mode::{Context, Drive, ForMerging, MERGES, Own, Run, capacities};
 use super::records::{Kind, Records};
 use super::requests::{Caller, Reply};
-use super::{ConfigError, Member, Mode, Output, RecoverError, State, Status};
+use super::{ConfigError, Member, Mode, Output, RecoverError, State, Status, Stop};
 use crate::bounded::{List, Map, apart};
 use crate::codec::{Codec, Malformed, decode_all, digest};
 use crate::crdt::{Actor, Document};
@@ -23,6 +23,8 @@ use crate::limits::{
 };
 use crate::machine::{Machine, Outbox, Refused};
 use crate::replica::{self, Replica, Request};
+use crate::rules::agreement::HeldBy;
+use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now};
 
 /// The bytes of a part: what its actors have seen, its removals, and values of five commands.
@@ -389,6 +391,8 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
         self.submit_merge(cx);
         let log = self.inner.replica().state().inner.document().seen();
         if matches!(self.inner.status(), Status::Left | Status::Stopped(_))
+            // A member with an unusable state goes on later, and merges its changes then.
+            && self.why_unusable().is_none()
             && let Some(document) = self
                 .degraded
                 .as_ref()
@@ -446,6 +450,16 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
     }
     fn node_at(&self, slot: Slot) -> Option<NodeId> {
         self.inner.node_at(slot)
+    }
+    fn why_unusable(&self) -> Option<Stop> {
+        let copy = self.degraded.as_ref().and_then(Degraded::state);
+        self.inner.why_unusable().or(copy.filter(|it| it.has_failed()).map(|_| Stop::StateFailed))
+    }
+    fn held_by(&self) -> HeldBy {
+        self.inner.held_by()
+    }
+    fn expects_version(&self) -> bool {
+        self.inner.expects_version()
     }
     fn room(&self) -> usize {
         self.inner.room()

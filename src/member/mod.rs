@@ -110,6 +110,8 @@ pub use raft::Raft;
 #[cfg(doc)]
 use crate::Machine;
 use crate::id::NodeId;
+use crate::rules::RulesNumber;
+use crate::rules::agreement::HeldBy;
 use crate::state_machine::Position;
 use crate::time::{Instant, Now};
 use core::mem::MaybeUninit;
@@ -233,6 +235,23 @@ impl<M: Mode> Member<M> {
     /// The primary of PBFT, if the group has one and this member takes part in its view.
     pub fn primary(&self) -> Option<NodeId> {
         self.mode.node_at(self.mode.primary()?)
+    }
+
+    /// The group's [rules number](crate::rules), as of the last entry that this member has applied.
+    pub fn rules_number(&self) -> RulesNumber {
+        self.mode.replica().state().edition().rules
+    }
+
+    /// The group's [version](crate::StateMachine::newest_version) of the application, as of that entry.
+    pub fn group_version(&self) -> u32 {
+        self.mode.replica().state().edition().version
+    }
+
+    /// The members that keep the group from the rules or the version of this program. Each is silent, has an older program, or
+    /// [keeps](crate::rules::Policy::Keep) what the group has.
+    pub fn upgrade_held_by(&self) -> impl Iterator<Item = NodeId> {
+        let HeldBy { rules, version, state_limit } = self.mode.held_by();
+        rules.and(version).and(state_limit).iter().filter_map(|it| self.mode.node_at(it))
     }
 
     /// The members that vote, as far as this one knows.

@@ -6,13 +6,15 @@ use super::journal::{Journal, Written};
 use super::records::{Kind, Records};
 use super::requests::{Caller, Reply};
 use super::waiting::Waiting;
-use super::{Config, ConfigError, Keys, Output, RecoverError, State, Status};
+use super::{Config, ConfigError, Keys, Output, RecoverError, State, Status, Stop};
 use crate::codec::Malformed;
 use crate::event::Event;
 use crate::id::{EntryId, Incarnation, NodeId, Slot};
 use crate::machine::Refused;
 use crate::replica::{self, Replica};
 use crate::rng::Rng;
+use crate::rules::RulesNumber;
+use crate::rules::agreement::HeldBy;
 use crate::time::{Instant, Now};
 
 /// The protocols of a member: [`Raft`](super::Raft), [`Hybrid`](super::Hybrid), or one of them in [`Merging`](super::Merging). A program
@@ -100,6 +102,14 @@ pub(super) trait Drive<S: State, K>: Sized {
     fn status(&self) -> Status;
     fn replica(&self) -> &Replica<Encoded<S>>;
     fn node_at(&self, slot: Slot) -> Option<NodeId>;
+    /// The members that keep the group from the edition of this program.
+    fn held_by(&self) -> HeldBy;
+    /// Whether the version is about to rise, as far as this member knows.
+    fn expects_version(&self) -> bool;
+    /// Why the member must not go on with its state.
+    fn why_unusable(&self) -> Option<Stop> {
+        self.replica().state().why_unusable()
+    }
     /// How many requests to submit now. The others wait.
     fn room(&self) -> usize {
         usize::MAX
@@ -200,6 +210,13 @@ impl Context<'_> {
     #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn event(&mut self, event: Event) {
         self.output(Output::Event(event));
+    }
+
+    /// Tells the host of a rules number that has risen since the founding.
+    pub(super) fn report_rules(&mut self, risen: Option<RulesNumber>) {
+        if let Some(to) = risen.filter(|it| *it > super::config::FIRST_RULES) {
+            self.event(Event::RulesRaised { to: to.number() });
+        }
     }
 
     pub(super) fn is_due(&self, deadline: Option<Instant>) -> bool {

@@ -24,6 +24,11 @@ pub(super) struct Attempt {
     pub(super) number: u64,
 }
 
+impl Attempt {
+    /// That of a request which a member makes.
+    pub(super) const NONE: Self = Self { client: 0, number: 0 };
+}
+
 #[derive(Clone, Copy)]
 pub(super) enum Ask {
     Ticket,
@@ -58,6 +63,7 @@ pub(super) enum Reply {
     NoSession,
     NotLeader(Option<NodeId>),
     Busy,
+    /// An [`Unfit`] may follow.
     Rejected,
     Unknown,
     /// The client has another configuration.
@@ -79,6 +85,15 @@ pub(super) enum Verdict<R> {
     Void,
     /// The number of the client's last executed request.
     Last(u64),
+    /// The member does not help to order the request. Others may, until its number is used.
+    Unfit(Unfit),
+}
+
+/// Why a member keeps a command out of the log.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) enum Unfit {
+    Invalid,
+    TooNew,
 }
 
 /// The command of the operator.
@@ -101,7 +116,8 @@ pub(super) struct SignedDecree<P> {
 impl_codec!(struct Attempt { client, number });
 impl_codec!(struct SignedDecree<P> { client, sequence, salt, decree, proof });
 impl_codec!(enum Change { 0 => Add(node, key), 1 => Remove(node) });
-impl_codec!(enum Verdict<R> { 0 => Applied(response), 1 => TooLong, 2 => Said(answer), 3 => Void, 4 => Last(number) });
+impl_codec!(enum Verdict<R> { 0 => Applied(response), 1 => TooLong, 2 => Said(answer), 3 => Void, 4 => Last(number), 5 => Unfit(why) });
+impl_codec!(enum Unfit { 0 => Invalid, 1 => TooNew });
 impl_codec!(enum Ask {
     0 => Ticket,
     1 => Open(ticket, session),

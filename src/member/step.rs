@@ -2,16 +2,18 @@
 
 use super::encoded::Command;
 use super::frames::{Fragment, Head};
-use super::mode::{Context, Run};
-use super::requests::{Ask, Caller, Reply};
+use super::journal::Journal;
+use super::mode::{Context, Own, Run};
+use super::requests::{Ask, Caller, Reply, Unfit};
 use super::tickets::{Admission, Tickets};
 use super::{Input, Member, Mode, Output, Status};
 use crate::bounded::List;
 use crate::codec::{Codec, Malformed};
-use crate::event::{Event, Ignored};
+use crate::event::{Event, Ignored, SteppedDown};
 use crate::id::NodeId;
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
-use crate::replica::Request;
+use crate::raft::DISK_PATIENCE;
+use crate::replica::{self, Request};
 use crate::time::{Instant, Now};
 
 impl<M: Mode> Machine for Member<M> {
@@ -31,7 +33,10 @@ impl<M: Mode> Machine for Member<M> {
     fn deadline(&self) -> Option<Instant> {
         match self.status {
             Status::Starting => (!self.journal.is_syncing()).then_some(self.now),
-            Status::Waiting | Status::Running => self.mode.deadline(),
+            Status::Waiting | Status::Running => {
+                let gives_up_at = disk_deadline(&self.mode, &self.journal, &self.own);
+                self.mode.deadline().into_iter().chain(gives_up_at).min()
+            }
             Status::Left | Status::Stopped(_) => None,
         }
     }
@@ -84,14 +89,23 @@ impl<M: Mode> Member<M> {
         }
         self.now = cx.now.mono;
         if cx.journal.is_open() {
+            if cx.is_due(disk_deadline(mode, cx.journal, cx.own)) {
+                step_down(mode, cx);
+            }
             mode.settle(cx);
             if cx.submit(mode) {
                 mode.settle(cx);
             }
         }
+        // The replica's log may be ahead of such a state, and what the step has concluded from both is wrong. So it ends like a crash.
+        let unusable = mode.why_unusable();
+        if unusable.is_some() {
+            cx.give_up();
+            cx.has_halted = true;
+        }
         cx.finish(|cx| mode.image(cx));
         if cx.has_halted {
-            *status = Status::Stopped(super::Stop::NoRoom);
+            *status = Status::Stopped(unusable.unwrap_or(super::Stop::NoRoom));
             (cx.out)(Output::Status(*status));
         } else if cx.journal.is_open() && *status != mode.status() {
             *status = mode.status();
@@ -104,10 +118,30 @@ impl<M: Mode> Member<M> {
     }
 }
 
+/// When a leader gives up on the sync that is under way. Raft watches only its own writes, and requests wait behind any sync. So without
+/// this, a leader whose disk hangs at another record would send heartbeats for ever, and take no command.
+fn disk_deadline(mode: &impl Mode, journal: &Journal, own: &Own) -> Option<Instant> {
+    let since = journal.syncs_since().filter(|_| mode.replica().raft().leads())?;
+    Some(since.after(own.config.timeout.times(DISK_PATIENCE)))
+}
+
+/// Ends the leadership, and names the disk as the reason.
+#[inline(never)]
+fn step_down(mode: &mut impl Mode, cx: &mut Context<'_>) {
+    let out = &mut |it| match it {
+        Output::Event(Event::SteppedDown { term, why: SteppedDown::Asked }) => {
+            (cx.out)(Output::Event(Event::SteppedDown { term, why: SteppedDown::DiskSilent }));
+        }
+        other => (cx.out)(other),
+    };
+    let inner = &mut Context { journal: cx.journal, waiting: cx.waiting, out, ..*cx };
+    let _ = mode.feed(replica::Input::StepDown, inner);
+    cx.has_halted = inner.has_halted;
+}
+
 /// Handles a frame.
 fn receive(
     mode: &mut impl Mode,
-
     (from, mut bytes): (NodeId, &[u8]),
     cx: &mut Context<'_>,
 ) -> Result<(), Malformed> {
@@ -144,27 +178,45 @@ fn serve(
 ) -> Result<(), Malformed> {
     let (group, attempt, ask): (u64, _, Ask) = Codec::decode(&mut bytes)?;
     let from = Caller { address, attempt };
+    let admission = ask.ticket().map(|it| tickets.admit(attempt, it));
+    let is_new = admission == Some(Admission::First) && !matches!(ask, Ask::Open(..));
+    let objection = is_new.then(|| mode.replica().state().admit(bytes).err()).flatten();
     let command = List::copy_of(bytes).filter(|it| it.len() <= cx.own.config.longest_command());
-    match (ask, ask.ticket().map(|it| tickets.admit(attempt, it)), command) {
+    match (ask, admission, command, objection) {
         _ if group != cx.own.fingerprint => cx.reply(from, Reply::Foreign),
         (Ask::Ticket, ..) => cx.reply(
             from,
             Reply::Ticket { ticket: tickets.issue(), is_degraded: mode.is_degraded() },
         ),
         (Ask::Signed, ..) => mode.take_signed(from, bytes, cx),
-        (.., None) => cx.reply(from, Reply::Rejected),
-        (_, Some(Admission::Forgotten), _) => cx.reply(from, Reply::Unknown),
-        (Ask::Unmerged(_), Some(it @ (Admission::First | Admission::Repeated)), _) => {
+        (.., None, _) => cx.reply(from, Reply::Rejected),
+        (_, Some(Admission::Forgotten), ..) => cx.reply(from, Reply::Unknown),
+        (.., Some(why)) => refuse(mode, from, ask, why, cx),
+        (Ask::Unmerged(_), Some(it @ (Admission::First | Admission::Repeated)), ..) => {
             mode.take_unmerged(from, bytes, it == Admission::Repeated, cx);
         }
-        (Ask::Open(_, client), Some(Admission::First), _) => {
+        (Ask::Open(_, client), Some(Admission::First), ..) => {
             cx.hold(from, Request::Open { client });
         }
-        (Ask::Command(_, client, sequence), Some(Admission::First), Some(it)) => {
+        (Ask::Command(_, client, sequence), Some(Admission::First), Some(it), _) => {
             cx.hold(from, Request::Command { client, sequence, command: Command::Whole(it) });
         }
         // The first copy, or a later attempt, gets the answer.
         _ => {}
     }
     Ok(())
+}
+
+/// Answers a command that this member does not admit. Only a member that could have taken it has the last word, because any other one may
+/// have an older state or program.
+fn refuse(mode: &impl Mode, to: Caller, ask: Ask, why: Unfit, cx: &mut Context<'_>) {
+    let replica = mode.replica();
+    let will_fit = why == Unfit::TooNew && mode.expects_version();
+    if matches!(ask, Ask::Unmerged(_)) || (replica.leads_and_is_current() && !will_fit) {
+        cx.answer(to, encoding!(Reply::Rejected, why));
+    } else if replica.raft().leads() {
+        cx.reply(to, Reply::Busy);
+    } else {
+        cx.reply(to, Reply::NotLeader(replica.raft().leader().and_then(|it| mode.node_at(it))));
+    }
 }

@@ -45,7 +45,9 @@ impl Context<'_> {
 
     /// Submits the requests that wait, as far as there is room. Those that arrive during a sync share one proposal. Returns whether there were any.
     pub(super) fn submit(&mut self, mode: &mut impl Mode) -> bool {
-        if self.waiting.held.is_empty() || self.journal.is_syncing() {
+        if self.waiting.held.is_empty()
+            || (self.journal.is_syncing() && mode.replica().raft().leads())
+        {
             return false;
         }
         let mut held = core::mem::take(&mut self.waiting.held);

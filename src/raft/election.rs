@@ -14,7 +14,7 @@ use crate::id::{EntryId, Members, Slot, Term};
 use crate::machine::Outbox;
 
 /// For how many election timeouts a leader keeps its role while its disk confirms nothing.
-const DISK_PATIENCE: u64 = 8;
+pub(crate) const DISK_PATIENCE: u64 = 8;
 /// How many ballots that were written too slowly double the election timeout.
 const SLOW_BALLOTS: u8 = 3;
 

@@ -86,6 +86,7 @@ pub(crate) use byzantine::RESERVED;
 pub use config::{Config, ConfigError};
 pub use configuration::{Change, Configuration, Unchangeable};
 pub use durability::{Receipt, Write};
+pub(crate) use election::DISK_PATIENCE;
 pub use input::Input;
 pub use leadership::{Pace, Peer};
 pub use log::{Configured, Log, Run};

@@ -23,6 +23,11 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
+    /// Whether this replica leads, and has applied all that earlier leaders have committed.
+    pub(crate) fn leads_and_is_current(&self) -> bool {
+        self.raft.leads() && self.applied.entry.term == self.raft.term()
+    }
+
     /// The response to a critical command that is [superseded](Outcome::Superseded), while it is kept.
     pub(crate) fn earlier_response(
         &self,

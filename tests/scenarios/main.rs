@@ -18,3 +18,4 @@ mod pbft;
 mod raft;
 mod replica;
 mod rules;
+mod wrappers;

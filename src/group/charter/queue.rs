@@ -88,14 +88,14 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         Answer::Noted
     }
 
-    /// Raises the rules number and the version.
+    /// Raises the rules number and the version. From rules 8 on the command may raise more than these, so it is queued in any case.
     pub(super) fn raise(
         &mut self,
         at: Position,
         to: (RulesNumber, u32),
         command: Option<&C>,
     ) -> Answer {
-        if to.0 > self.rules || to.1 > self.version {
+        if to.0 > self.rules || to.1 > self.version || self.rules >= RulesNumber::EIGHTH {
             (self.rules, self.version) = (to.0.max(self.rules), to.1.max(self.version));
             self.raise = command.cloned();
             self.queue_raise(at);

@@ -6,7 +6,7 @@ mod normal;
 mod signed;
 
 use super::frames::{Encoding, bytes_of};
-use super::requests::{Ask, Attempt, CRITICAL, Change, Verdict};
+use super::requests::{Ask, Attempt, CRITICAL, Change, Unfit, Verdict};
 use super::{Bytes, Config, ConfigError, Keys, NoKeys, PublicKey, State};
 use crate::codec::Codec;
 use crate::group::{Answer, OPERATOR};
@@ -105,6 +105,8 @@ pub enum Refusal {
     UnknownKey,
     /// The council has refused it, with this answer.
     Council(Answer),
+    /// The command needs a higher [version](crate::StateMachine::command_version) or rules number than the group has.
+    TooNew,
 }
 
 impl fmt::Display for Refusal {
@@ -113,6 +115,7 @@ impl fmt::Display for Refusal {
             Self::Unavailable => "no member took the request in time; check that a quorum runs and can be reached, and ask again",
             Self::NoQuorum => "the command needs a quorum, or the member has taken all changes that it may without one; ask again when more members run",
             Self::Invalid => "the members cannot decode the command; give them and the client the same state machine",
+            Self::TooNew => "the command needs a higher version than the group has; upgrade and start the members that `Member::upgrade_held_by` names",
             Self::OtherConfig => "the members have another configuration; give the client theirs",
             Self::UnknownKey => "the members do not know this client's key; list it with `Config::with_client`",
             Self::Council(Answer::Full | Answer::Overtaken) => "other requests or changes are under way; ask again",
@@ -126,6 +129,15 @@ impl fmt::Display for Refusal {
 
 impl core::error::Error for Refusal {}
 
+impl Unfit {
+    const fn refusal(self) -> Refusal {
+        match self {
+            Self::Invalid => Refusal::Invalid,
+            Self::TooNew => Refusal::TooNew,
+        }
+    }
+}
+
 impl<R> Verdict<R> {
     fn outcome(self, done: fn(R) -> Outcome<R>) -> Outcome<R> {
         match self {
@@ -133,7 +145,7 @@ impl<R> Verdict<R> {
             Self::TooLong => Outcome::ResponseTooLong,
             Self::Said(Answer::Noted) => Outcome::Changed,
             Self::Said(answer) => Outcome::Refused(Refusal::Council(answer)),
-            Self::Void | Self::Last(_) => Outcome::Unknown,
+            Self::Void | Self::Last(_) | Self::Unfit(_) => Outcome::Unknown,
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::limits::MOST;
 use crate::machine::Machine;
 use crate::member::ConfigError;
 use crate::member::encoded::CommandBytes;
-use crate::member::requests::{Ask, Attempt, Reply, Verdict};
+use crate::member::requests::{Ask, Attempt, Reply, Unfit, Verdict};
 use crate::member::tickets::Ticket;
 use crate::time::{Instant, Span};
 
@@ -49,6 +49,11 @@ pub(super) struct Normal<R> {
     tried: Members,
     /// What to report if no member takes the request.
     refusal: Refusal,
+}
+
+/// Why a member has rejected a command, by the bytes that follow its reply.
+fn reason_in(bytes: &[u8]) -> Refusal {
+    decode_all(bytes).map_or(Refusal::Invalid, Unfit::refusal)
 }
 
 impl<R: Codec> Normal<R> {
@@ -129,10 +134,7 @@ impl<R: Codec> Normal<R> {
             Some(client::Output::Done(client::Outcome::Done(it))) => {
                 self.end(it.outcome(Outcome::Done), cx);
             }
-            Some(client::Output::Done(client::Outcome::Rejected)) => {
-                self.end(Outcome::Refused(Refusal::Invalid), cx);
-            }
-            Some(client::Output::Done(client::Outcome::NotTaken)) => {
+            Some(client::Output::Done(client::Outcome::Rejected | client::Outcome::NotTaken)) => {
                 self.end(Outcome::Refused(self.refusal), cx);
             }
             Some(client::Output::Done(client::Outcome::Unknown)) => self.end(Outcome::Unknown, cx),
@@ -224,7 +226,10 @@ impl<R: Codec> Normal<R> {
                 client::Reply::NotLeader { leader: None }
             }
             (Reply::Busy, _) => client::Reply::Busy,
-            (Reply::Rejected, _) => client::Reply::Rejected,
+            (Reply::Rejected, _) => {
+                self.refusal = reason_in(rest);
+                client::Reply::Rejected
+            }
         };
         self.step(Input::Reply { node: place, attempt: attempt.number, reply }, cx);
     }
@@ -247,7 +252,7 @@ impl<R: Codec> Normal<R> {
                     None => self.end(Outcome::Refused(Refusal::NoQuorum), cx),
                 }
             }
-            Reply::Rejected => self.end(Outcome::Refused(Refusal::Invalid), cx),
+            Reply::Rejected => self.end(Outcome::Refused(reason_in(rest)), cx),
             Reply::Unknown => self.end(Outcome::Unknown, cx),
             _ => {}
         }

@@ -30,6 +30,8 @@ pub(super) struct Signing<R, K> {
     last: u64,
     is_numbered: bool,
     decree: List<u8, DECREE>,
+    /// Why members have refused the request, while the client withdraws it.
+    refusal: Option<Refusal>,
     gives_up_at: Instant,
     round: Option<Round<R>>,
 }
@@ -56,6 +58,7 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
             last: 0,
             is_numbered: false,
             decree: List::new(),
+            refusal: None,
             gives_up_at: Instant::ORIGIN,
             round: None,
         }
@@ -68,8 +71,36 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
     pub(super) fn ask(&mut self, command: CommandBytes, cx: &mut Context<'_, R>) {
         let decree = Decree::Critical(Command::Whole(command));
         self.decree = bytes_of(DECREE, encoding!(decree)).unwrap_or_default();
+        self.refusal = None;
         self.gives_up_at = cx.now.mono.after(cx.own.timeout);
         self.begin(cx);
+    }
+
+    /// Uses the number of the request for one without effect. A liar may keep a refused request, and have it ordered after an upgrade. So
+    /// the refusal holds only once the number is used.
+    fn withdraw(&mut self, refusal: Refusal, cx: &mut Context<'_, R>) {
+        let nothing = Decree::<Command>::Wish { epoch: 0 };
+        self.decree = bytes_of(DECREE, encoding!(nothing)).unwrap_or_default();
+        self.refusal = Some(refusal);
+        self.last = self.last.saturating_sub(1);
+        self.begin(cx);
+    }
+
+    /// Handles what `f + 1` members have said alike.
+    fn conclude(&mut self, answer: Result<Verdict<R>, Refusal>, cx: &mut Context<'_, R>) {
+        match (answer, self.refusal) {
+            (Ok(Verdict::Said(_)), Some(refusal)) | (Err(refusal), None) => {
+                self.end(Outcome::Refused(refusal), cx);
+            }
+            // The request itself may have used the number.
+            (_, Some(_)) => self.end(Outcome::Unknown, cx),
+            (Ok(Verdict::Void), None) => {
+                self.is_numbered = false;
+                self.begin(cx);
+            }
+            (Ok(Verdict::Unfit(why)), None) => self.withdraw(why.refusal(), cx),
+            (Ok(verdict), None) => self.end(verdict.outcome(Outcome::Done), cx),
+        }
     }
 
     fn begin(&mut self, cx: &mut Context<'_, R>) {
@@ -111,15 +142,9 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
                     (cx.out)(Output::Send { to: node.id, bytes: round.frame.clone() });
                 }
             }
-            Some(broadcast::Output::Done(broadcast::Outcome::Done(Answer {
-                answer: Ok(Verdict::Void),
-                ..
-            }))) => {
-                self.is_numbered = false;
-                self.begin(cx);
+            Some(broadcast::Output::Done(broadcast::Outcome::Done(it))) => {
+                self.conclude(it.answer, cx);
             }
-            Some(broadcast::Output::Done(broadcast::Outcome::Done(it))) => self
-                .end(it.answer.map_or_else(Outcome::Refused, |it| it.outcome(Outcome::Done)), cx),
             Some(broadcast::Output::Done(broadcast::Outcome::Unknown)) => {
                 let was_sent = core::mem::take(&mut self.is_numbered);
                 self.end(

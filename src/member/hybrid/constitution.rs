@@ -5,7 +5,7 @@ use crate::codec::{Malformed, NoRoom, Sink, decode_all};
 use crate::group::wiring::Governing;
 use crate::group::{Answer, Charter, Decree, OPERATOR, Seat, Seats};
 use crate::id::{ClientId, Members, NodeId, Slot};
-use crate::member::config::{Nodes, RULES};
+use crate::member::config::{FIRST_RULES, Nodes};
 use crate::member::encoded::Command;
 use crate::member::keys::HashOf;
 use crate::member::requests::Change;
@@ -25,7 +25,7 @@ pub(super) struct Constitution<K> {
 impl<K: Keys> Constitution<K> {
     pub(super) fn new(config: &Config) -> Self {
         let limits = config.limits();
-        let mut charter = Charter::with_rules(config.founding_slots(), &limits, RULES);
+        let mut charter = Charter::with_rules(config.founding_slots(), &limits, FIRST_RULES);
         charter.most_seats = limits.members;
         Self { charter, founders: config.founders.clone(), slots: Members::first(limits.members) }
     }

@@ -6,6 +6,7 @@ use super::critical::Callers;
 use super::keyring::{Checked, Keyring, payload_digest, state_digest};
 use super::messages::Topic;
 use super::recall::Recall;
+use super::upgrade::{UPGRADE, objection};
 use crate::bounded::{Shared, apart};
 use crate::certificates::{Accusation, Rejected, Sign, Signed, Verify};
 use crate::codec::{Codec, Malformed, decode_all};
@@ -216,6 +217,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     ) -> Result<(), Malformed> {
         let (now, config, member) = (cx.now, &cx.own.config, &mut self.council);
         let (host, rejected) = (&mut self.host.with(cx), |_: Rejected| Malformed);
+        let admits =
+            &|it: &Checked<K>| objection(self.group.replica().state(), &it.request).is_none();
         self.wiring.hear(from);
         member.note_heard(now, from, host);
         match subject {
@@ -241,17 +244,22 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             Subject::Request => apart(|| {
                 let it = decode_all(bytes)?;
                 if self.council.wants(from, &Packet::Request(&it)) {
-                    self.take_request(from, self.check_request(config, it).ok_or(Malformed)?, cx);
+                    let it = self.check_request(config, it).ok_or(Malformed)?;
+                    if objection(self.group.replica().state(), &it.request).is_none() {
+                        self.take_request(from, it, cx);
+                    }
                 }
                 Ok(())
             })?,
+            Subject::Payload(UPGRADE) => self.hear_upgrade(from, bytes, cx)?,
             Subject::Payload(digest)
                 if member.wants(from, &Packet::Payload(digest, [&[], bytes])) =>
             {
                 match Part::named(digest) {
                     Some(part) => member.on_part(now, from, part, bytes, host),
                     None => apart(|| {
-                        let it = host.own.ring.check_payload(config, (digest, bytes), |_| false);
+                        let it =
+                            host.own.ring.check_payload(config, (digest, bytes), |_| false, admits);
                         it.as_ref().map(|it| member.on_payload(now, it, host)).ok_or(Malformed)
                     })?,
                 }
@@ -315,9 +323,12 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             .map_err(|_| Malformed)?;
         let payload = match signed.what {
             Message::Vote(it) if self.council.is_proposal(from, &signed.what) => ring
-                .check_payload(&cx.own.config, (it.value.digest, bytes), |it| {
-                    self.council.has_request(&it.signed)
-                }),
+                .check_payload(
+                    &cx.own.config,
+                    (it.value.digest, bytes),
+                    |it| self.council.has_request(&it.signed),
+                    &|it| objection(self.group.replica().state(), &it.request).is_none(),
+                ),
             _ => None,
         };
         self.council.on_message(

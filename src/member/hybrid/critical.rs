@@ -2,6 +2,7 @@
 
 use super::council::Surroundings;
 use super::keyring::Checked;
+use super::upgrade::objection;
 use super::{Hybrid, Phase};
 use crate::bounded::{List, Map};
 use crate::codec::{Codec, decode_all};
@@ -11,9 +12,9 @@ use crate::group::{Answer, client_of};
 use crate::id::{ClientId, Digest, EntryId, Index, Slot};
 use crate::limits::MOST;
 use crate::member::frames::Encoding;
-use crate::member::mode::Context;
+use crate::member::mode::{Context, Drive};
 use crate::member::requests::{
-    Attempt, Caller, DECREE, Reply, SignedDecree, Verdict, name_of_answer,
+    Attempt, Caller, DECREE, Reply, SignedDecree, Unfit, Verdict, name_of_answer,
 };
 use crate::member::{Config, Keys, State};
 use crate::pbft::CLIENT;
@@ -90,6 +91,16 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 .and_then(|it| self.check_request(config, it)),
         };
         let Some(request) = request else { return cx.reply(from, Reply::Rejected) };
+        let is_open = self.council.is_open((request.request.client, request.request.sequence));
+        match objection(self.group.replica().state(), &request.request).filter(|_| is_open) {
+            // The client repeats its request.
+            Some(Unfit::TooNew) if self.expects_version() => return,
+            Some(why) => {
+                self.host.sign_answer(from, request.name, encoding!(Verdict::<()>::Unfit(why)), cx);
+                return;
+            }
+            None => {}
+        }
         // There is room for each client that has a key.
         let _ = self.host.callers.all.insert(request.request.client, (from, request.name, None));
         self.take_request(CLIENT, request, cx);
@@ -113,7 +124,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         self.council.on_request(cx.now, from, it, &mut self.host.with(cx));
     }
 
-    /// Sends a request of this member to all members of the council, itself included.
+    /// Signs a request of this member, and submits it.
     #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn submit_decree(
         &mut self,
@@ -121,11 +132,17 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         decree: List<u8, DECREE>,
         cx: &mut Context<'_>,
     ) {
-        let (ring, salt) = (&self.host.ring, Attempt { client: 0, number: 0 });
-        let (_, signed) =
-            SignedDecree { client: client_of(ring.me), sequence, salt, decree, proof: () }
-                .sign(&ring.keys, ring.scope.configuration);
-        if let Some(request) = ring.decode(&cx.own.config, signed) {
+        let ring = &self.host.ring;
+        let client = client_of(ring.me);
+        let request = SignedDecree { client, sequence, salt: Attempt::NONE, decree, proof: () };
+        let (_, signed) = request.sign(&ring.keys, ring.scope.configuration);
+        self.submit(signed, cx);
+    }
+
+    /// Sends a request to all members of the council, this one included.
+    #[inline(always)]
+    pub(super) fn submit(&mut self, signed: SignedDecree<K::Proof>, cx: &mut Context<'_>) {
+        if let Some(request) = self.host.ring.decode(&cx.own.config, signed) {
             self.host.with(cx).send(self.council.others(), Packet::Request(&request.signed));
             self.take_request(self.host.ring.me, request, cx);
         }

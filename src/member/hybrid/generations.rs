@@ -189,6 +189,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         self.council.inherit(legacy);
         self.generations.keep(end, &next);
         self.host.ring.follow(&self.council);
+        self.agreement.renumber(self.host.ring.me);
         apart(|| self.wiring = Wiring::new(self.host.ring.me, self.council.others()));
         self.council.write_image(None, &mut self.host.with(cx));
         self.phase = self.first_phase(cx.own.node);

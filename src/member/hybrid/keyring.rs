@@ -1,5 +1,6 @@
 //! Signs and checks for one council.
 
+use super::upgrade::decree_of_raiser;
 use crate::certificates::{Attestation, Bounds, Name, Rejected, Sign, Verify};
 use crate::codec::{Codec, Count, decode_all};
 use crate::council::member::{CheckedRequest, Decoded, Payload, PayloadBytes, SignedRequest};
@@ -14,6 +15,7 @@ use crate::member::keys::hash;
 use crate::member::requests::{CRITICAL, SignedDecree};
 use crate::member::{Config, Keys, PublicKey};
 use crate::pbft::{Scope, Statement};
+use crate::rules::RAISER;
 
 pub(super) type Checked<K> = CheckedRequest<Decree<Command>, SignedDecree<<K as Keys>::Proof>>;
 
@@ -72,6 +74,9 @@ impl<K: Keys> Keyring<K> {
         name: Digest,
         it: &SignedDecree<K::Proof>,
     ) -> bool {
+        if it.client == RAISER {
+            return self.is_agreed(it);
+        }
         let of_member =
             || self.key_at(self.bounds.members.iter().find(|slot| client_of(*slot) == it.client)?);
         let key = if it.client == OPERATOR {
@@ -88,8 +93,11 @@ impl<K: Keys> Keyring<K> {
         config: &Config,
         signed: SignedDecree<K::Proof>,
     ) -> Option<Checked<K>> {
-        let (name, decree) =
-            (self.name_of(&signed), decode_all::<Decree<Command>>(&signed.decree).ok()?);
+        let name = self.name_of(&signed);
+        let decree = match signed.client {
+            RAISER => decree_of_raiser(&signed)?,
+            _ => decode_all(&signed.decree).ok()?,
+        };
         let is_sound = match &decree {
             Decree::Critical(Command::Whole(it)) => {
                 it.len() <= config.longest_command().min(CRITICAL)
@@ -97,7 +105,7 @@ impl<K: Keys> Keyring<K> {
             Decree::Wish { .. }
             | Decree::AnnotatedReport { .. }
             | Decree::ReportForRequests { .. } => true,
-            _ => false,
+            _ => signed.client == RAISER,
         };
         let work = Work::Command(decree.named(u64::from_le_bytes(*name.bytes().first_chunk()?))?);
         let request = Request { client: signed.client, sequence: signed.sequence, work };
@@ -125,17 +133,19 @@ impl<K: Keys> Keyring<K> {
         decoded.filter(|_| is_sound && bytes.is_empty())
     }
 
-    /// Compares a payload with its digest, and checks the requests in it that are not `known`.
+    /// Compares a payload with its digest, and checks the requests in it that are not `known`. Those must also be ones that this member `admits`.
     #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn check_payload<'a>(
         &self,
         config: &Config,
         (digest, bytes): (Digest, &'a [u8]),
         known: impl Fn(&Checked<K>) -> bool,
+        admits: &dyn Fn(&Checked<K>) -> bool,
     ) -> Option<Payload<'a, Decree<Command>>> {
         let mut is_signed = true;
         let check = |it: &Checked<K>| {
-            is_signed = is_signed && (known(it) || self.is_genuine(config, it.name, &it.signed));
+            let is_valid = || admits(it) && self.is_genuine(config, it.name, &it.signed);
+            is_signed = is_signed && (known(it) || is_valid());
         };
         let decoded = (payload_digest::<K>(bytes) == digest)
             .then(|| self.decode_all(config, bytes, check))??;

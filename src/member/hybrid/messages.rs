@@ -2,6 +2,7 @@
 
 use super::constitution::Constitution;
 use super::council::Subject;
+use super::upgrade::admits_entry;
 use super::{Hybrid, Phase};
 use crate::bounded::{List, apart};
 use crate::codec::{Codec, Malformed};
@@ -17,7 +18,8 @@ use crate::member::keys::HashOf;
 use crate::member::mode::{Context, ForMerging, Run};
 use crate::member::requests::DECREE;
 use crate::member::{Keys, State, log};
-use crate::replica::{self, Header};
+use crate::raft;
+use crate::replica::{self, Entry, Header};
 
 /// How a message begins.
 #[derive(Clone, Copy)]
@@ -190,6 +192,10 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         match topic {
             Topic::Log(header) => {
                 let (entries, chunk) = log::decode_body(&header, bytes)?;
+                if !self.admits_entries(&header, &entries) {
+                    cx.event(Event::Ignored { from, why: Ignored::Impossible });
+                    return Ok(());
+                }
                 let _ = self.step(
                     Input::Replica(replica::Input::Message {
                         from,
@@ -231,6 +237,14 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             _ => {}
         }
         Ok(())
+    }
+
+    /// Whether this member may acknowledge these entries. It holds those up to the opening already, whatever they are.
+    fn admits_entries(&self, header: &Header, entries: &[Entry<Command>]) -> bool {
+        let raft::Message::Append { prev, .. } = header.message else { return true };
+        let certified = self.group.opening().end.entry.index.above(prev.index);
+        let mut new = entries.iter().skip(certified.try_into().unwrap_or(usize::MAX));
+        new.all(|it| admits_entry(self.group.replica().state(), it))
     }
 
     /// Asks all members for the state that the group lacks, because some may lie and others may not have it.

@@ -14,6 +14,7 @@ mod recovery;
 #[cfg(test)]
 #[cfg(not(feature = "alloc"))]
 mod tests;
+mod upgrade;
 
 use super::encoded::{Command, Encoded};
 use super::frames::{Encoding, Fragment, Fragments};
@@ -22,7 +23,7 @@ use super::mode::{Context, Drive, ForMerging, Own, Run, capacities};
 use super::records::Records;
 use super::requests::{Caller, SignedDecree};
 use super::{Keys, Mode, RecoverError, State, Status, Stop, keys::HashOf};
-use crate::bounded::List;
+use crate::bounded::{List, apart};
 use crate::codec::Malformed;
 use crate::council::member::{CouncilMember, Joining};
 use crate::group::wiring::{Governing, Wiring};
@@ -31,6 +32,7 @@ use crate::id::{EntryId, Members, NodeId, Slot};
 use crate::limits::{MESSAGE, MOST, PAYLOAD, REPORTED, REQUESTS};
 use crate::machine::{Machine, Refused};
 use crate::replica::{self, Replica};
+use crate::rules::agreement::{Agreement, HeldBy};
 use crate::time::{Instant, Now};
 use constitution::Constitution;
 use council::Surroundings;
@@ -81,6 +83,9 @@ pub struct Hybrid<S: State, K: Keys> {
     has_joined: bool,
     /// What the group wants of the council.
     errands: messages::Errands,
+    agreement: Agreement<K::Proof>,
+    /// Whether all that the member had voted for at its start is executed.
+    has_no_old_votes: bool,
 }
 
 /// How far a member takes part.
@@ -159,6 +164,9 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         }
         if let Some((sequence, decree)) = self.errands.decree.take() {
             self.submit_decree(sequence, decree, cx);
+        }
+        if !self.agreement.is_settled(self.group.replica().state().edition()) {
+            apart(|| self.follow_agreement(cx).into_iter().for_each(|it| self.submit(it, cx)));
         }
         if cx.is_due(self.council.deadline()) {
             self.council.tick(cx.now, &mut self.host.with(cx));
@@ -279,7 +287,9 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
             Phase::Asking(it) => return Some(it.deadline(self.council.council().pbft().config())),
             Phase::Beginning(_) | Phase::Left | Phase::Stopped(_) => return None,
             Phase::Running if self.errands.decree.is_some() => Some(Instant::ORIGIN),
-            Phase::Running => self.council.deadline(),
+            Phase::Running => {
+                self.council.deadline().into_iter().chain(self.agreement.deadline()).min()
+            }
             Phase::Leaving(_, at) => Some(*at),
         };
         [own, self.group.deadline(), self.wiring.deadline(), self.wiring.gathers_until]
@@ -307,6 +317,14 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
 
     fn node_at(&self, slot: Slot) -> Option<NodeId> {
         self.constitution().node_at(slot).map(|it| it.id)
+    }
+
+    fn held_by(&self) -> HeldBy {
+        self.agreement.standing(self.replica().state().edition()).held_by
+    }
+
+    fn expects_version(&self) -> bool {
+        self.agreement.expects_soon(self.replica().state().edition().version)
     }
 
     fn room(&self) -> usize {

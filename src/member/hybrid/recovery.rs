@@ -213,6 +213,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             generations: Generations::new(seated_in.unwrap_or(0)),
             phase: seated_in.map_or(Phase::Outside(Instant::ORIGIN), |_| Phase::Beginning(0)),
             has_joined: false,
+            agreement: own.config.agreement::<S, _>(me),
+            has_no_old_votes: false,
             errands: Errands::default(),
             fragments: Fragments::new(),
             group: Group::around(log::replica(raft, state), members, me),
@@ -243,6 +245,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         replay(&mut self.council, &self.host.ring, floor, records.after(Kind::End))?;
         self.host.witness =
             apart(|| records.of(Kind::Witness).map(decode_all).collect::<Result<_, _>>())?;
+        self.group.replica_mut().first_state().has_liars = true;
         log::recover(self.group.replica_mut(), log::base(records), records)?;
         self.group.found().map_err(ConfigError::Hybrid)?;
         // The wall clock may have been set while the member was down.

@@ -44,7 +44,7 @@ pub(super) struct Envelope {
     pub(super) stored: EntryId,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Content {
     /// Its entries or its chunk follow.
     Raft(Header),
@@ -55,6 +55,9 @@ pub(super) enum Content {
     /// Asks the leader to remove a node from the roster that this entry has changed last.
     Remove(NodeId, Index),
 }
+
+/// A message of the [agreement](crate::rules::agreement) follows this. A program with rules 7 takes it for a late request, and ignores it.
+pub(super) const UPGRADE: Content = Content::Remove(NodeId::ZERO, Index::new(u64::MAX));
 
 pub(super) struct Answer {
     /// The name of the introduction.

@@ -7,6 +7,7 @@ mod recovery;
 mod roster;
 #[cfg(feature = "__simulator")]
 pub(super) mod tap;
+mod upgrade;
 
 use super::encoded::{Command, Encoded};
 use super::frames::{Encoding, Fragment, Fragments};
@@ -24,9 +25,10 @@ use crate::membership::gate::{
 };
 use crate::membership::roster::MemberId;
 use crate::replica::{Input, Output, Replica};
+use crate::rules::agreement::{Agreement, HeldBy};
 use crate::time::{Instant, Now};
 use links::{Links, Token};
-use messages::{Content, Message};
+use messages::{Content, Message, UPGRADE};
 
 /// The [`Mode`] of a group that tolerates crashes. It needs a majority of its members, and believes all of them.
 ///
@@ -47,6 +49,7 @@ pub struct Raft<S: State> {
     book: Book<()>,
     compared: Compared,
     links: Links,
+    agreement: Agreement<()>,
     fragments: Fragments<RAFT_MESSAGE>,
     /// The seal of the last record that others would rely on, and the challenges and introductions whose replies wait for it.
     promise: u64,
@@ -168,6 +171,7 @@ impl<S: State> Raft<S> {
                         self.step(Input::Message { from, header, entries: &entries, chunk }, cx);
                 }
             }
+            _ if content == UPGRADE => self.hear_upgrade(from, rest, cx)?,
             request => self.hear_as_leader(request, cx),
         }
         Ok(None)
@@ -198,8 +202,8 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
     }
 
     #[inline(always)]
-    fn assemble(_: &Own, seed: Self::Seed, state: Encoded<S>) -> Self {
-        Self::around(seed, state)
+    fn assemble(own: &Own, seed: Self::Seed, state: Encoded<S>) -> Self {
+        Self::around(own, seed, state)
     }
 
     fn recover(&mut self, now: Now, own: &Own, records: Records<'_>) -> Result<(), RecoverError> {
@@ -309,6 +313,9 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
                 let _ = self.step(Input::Tick, cx);
             }
             self.enter_founders(cx);
+            if !self.agreement.is_settled(self.replica.state().edition()) {
+                self.follow_agreement(cx);
+            }
             if repeats {
                 self.repeat_removals(cx);
             }
@@ -339,6 +346,7 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
             Phase::Applying | Phase::Introducing(_) => knocks.chain([self.repeat_at]).min(),
             Phase::Running => knocks
                 .chain(self.replica.deadline())
+                .chain(self.agreement.deadline())
                 .chain(self.removals.first().map(|_| self.repeat_at))
                 .min(),
             Phase::Ending(_) | Phase::Ended(_) => None,
@@ -363,5 +371,13 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
 
     fn node_at(&self, slot: Slot) -> Option<NodeId> {
         self.book.entry(slot).map(|it| it.node)
+    }
+
+    fn held_by(&self) -> HeldBy {
+        self.agreement.standing(self.replica().state().edition()).held_by
+    }
+
+    fn expects_version(&self) -> bool {
+        self.agreement.expects_soon(self.replica().state().edition().version)
     }
 }

@@ -70,9 +70,14 @@ impl Seed {
 
 impl<S: State> Raft<S> {
     #[inline(always)]
-    pub(super) fn around(Seed { raft, book, gate, phase }: Seed, state: Encoded<S>) -> Self {
+    pub(super) fn around(
+        own: &Own,
+        Seed { raft, book, gate, phase }: Seed,
+        state: Encoded<S>,
+    ) -> Self {
         Self {
             gate,
+            agreement: own.config.agreement::<S, _>(book.slot),
             compared: Compared::new(raft.term()),
             replica: log::replica(raft, state),
             book,

@@ -23,8 +23,7 @@ use crate::replica::Input;
 impl<S: State> Raft<S> {
     /// Whether this member leads, and has applied every change of the roster that it or an earlier leader was asked for.
     fn may_change_roster(&self) -> bool {
-        let (raft, applied) = (self.replica.raft(), self.replica.applied().entry);
-        raft.leads() && applied.term == raft.term() && applied >= self.last_change
+        self.replica.leads_and_is_current() && self.replica.applied().entry >= self.last_change
     }
 
     /// If the replica refuses the change, the node that wants it asks again.
@@ -172,6 +171,7 @@ impl<S: State> Raft<S> {
     pub(super) fn obey_book(&mut self, cx: &mut Context<'_>) {
         self.store_book(cx);
         self.links.follow(&self.book);
+        self.agreement.renumber(self.book.slot);
         self.changed_after = self.links.issued;
     }
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prints rustdoc's JSON of `quorate-host` with the types that it exports from the core's module `certificates`.
+"""Prints rustdoc's JSON of `quorate-host` with the types that it exports from the core's modules `certificates` and `rules`.
 
 `cargo semver-checks` reads one crate at a time, so it takes a type that has moved to another crate for removed. With the definition in
 the place of each `pub use` and alias, it compares their fields, variants, methods and traits with the released ones.
@@ -11,7 +11,7 @@ import json
 import sys
 from pathlib import Path
 
-MOVED = ["quorate", "certificates"]
+MOVED = [["quorate", "certificates"], ["quorate", "rules"]]
 # The core's numbers of items and crates are raised by this, beyond all of the host's.
 OFFSET = 10_000_000
 # The keys under which an item lists its parts.
@@ -33,7 +33,7 @@ def renumbered(value, parts, key=None):
 
 def main(folder):
     core, host = (json.loads((folder / f"{name}.json").read_text()) for name in ("quorate", "quorate_host"))
-    moved = {tuple(it["path"]): number for number, it in core["paths"].items() if it["path"][:2] == MOVED}
+    moved = {tuple(it["path"]): number for number, it in core["paths"].items() if it["path"][:2] in MOVED}
     parts = []
     for item in host["index"].values():
         use, alias = item["inner"].get("use"), item["inner"].get("type_alias")

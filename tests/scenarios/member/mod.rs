@@ -12,6 +12,7 @@ mod outcomes;
 mod raft;
 mod settings;
 mod shop;
+mod upgrades;
 mod wan;
 
 use quorate::__private::sandbox::{CLIENTS, Faults, Sandbox, SandboxKeys, TestKeys};

@@ -376,3 +376,19 @@ fn an_idle_group_writes_nothing() {
     });
     assert!(before == after);
 }
+
+#[test]
+fn a_leader_whose_disk_hangs_while_it_is_idle_steps_down() {
+    for seed in 0..4 {
+        let group = &mut founded::<Plain>(3, seed);
+        for pause in [300, 5] {
+            assert!(matches!(stock(group, 1), Outcome::Done(_)));
+            group.run(Span::millis(pause));
+        }
+        let hung = leader(group);
+        group.hosts[hung].hangs = true;
+        group.run(Span::secs(2));
+        assert_eq!(stock(group, 1), Outcome::Done(3), "seed {seed}");
+        assert_ne!(leader(group), hung);
+    }
+}

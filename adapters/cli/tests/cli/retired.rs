@@ -9,6 +9,7 @@ use quorate::hlc::Stamp;
 use quorate::id::{EntryId, GroupId, Index, Slot, Term};
 use quorate::lease::{Name, Table};
 use quorate::limits::ACTORS;
+use quorate::rules::RulesNumber;
 use quorate::{Position, StateMachine};
 use quorate_host::service::data::Beside;
 use quorate_host::service::either::Extended;
@@ -29,7 +30,7 @@ fn retire() -> Group {
 
 fn replace(times: u64) -> Group {
     let mut group = start(three());
-    group.await_line(1, "the group has rules 7");
+    group.await_line(1, &format!("the group has rules {}", RulesNumber::NEWEST));
     leave_alone(&mut group, 1);
     anyway(&group, "data add visits 7");
     group.kill(1);

@@ -3,6 +3,7 @@
 use crate::groups::{await_applied, on_each_runtime, raft};
 use crate::members::await_voters;
 use crate::program::{await_success, command};
+use quorate::rules::RulesNumber;
 use quorate_kit::processes::{Group, Launch, Ran};
 use quorate_kit::{Runtime, await_some};
 use serde_json::Value;
@@ -98,7 +99,7 @@ fn a_restarted_node_answers_from_the_state_that_it_had(runtime: Runtime) {
 /// In the second round the node's last changes are in the group's log, and no longer in its own records.
 fn a_node_that_was_killed_right_after_a_write_takes_changes_alone(runtime: Runtime) {
     let mut group = start(three().on(runtime));
-    group.await_line(1, "the group has rules 7");
+    group.await_line(1, &format!("the group has rules {}", RulesNumber::NEWEST));
     for total in [12, 23] {
         group.ask("data add visits 1").done();
         group.kill_all();

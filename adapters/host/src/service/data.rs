@@ -104,6 +104,7 @@ impl<L: StateMachine> StateMachine for Beside<L> {
     type Response = Extended<L::Response, data::Response>;
 
     const MEASURES_TIME: bool = L::MEASURES_TIME;
+    const IGNORES_TIME: bool = L::IGNORES_TIME && Data::IGNORES_TIME;
 
     fn apply(&mut self, at: Position, command: &Self::Command) -> Self::Response {
         match command {
@@ -122,6 +123,18 @@ impl<L: StateMachine> StateMachine for Beside<L> {
         match command {
             Extended::First(command) => Extended::First(self.first.apply_for(client, at, command)),
             Extended::Second(command) => Extended::Second(self.change(at, command)),
+        }
+    }
+
+    fn apply_request(
+        &mut self,
+        request: (ClientId, u64),
+        at: Position,
+        command: &Self::Command,
+    ) -> Self::Response {
+        match command {
+            Extended::First(it) => Extended::First(self.first.apply_request(request, at, it)),
+            Extended::Second(it) => Extended::Second(self.change(at, it)),
         }
     }
 
@@ -146,8 +159,49 @@ impl<L: StateMachine> StateMachine for Beside<L> {
         self.first.due().map(|(at, command)| (at, Extended::First(command)))
     }
 
+    fn resize(&mut self, room: usize) -> bool {
+        self.first.resize(room)
+    }
+
+    fn shrinks_state(command: &Self::Command) -> Option<bool> {
+        match command {
+            Extended::First(command) => L::shrinks_state(command),
+            Extended::Second(command) => Data::shrinks_state(command),
+        }
+    }
+
     fn council(&self) -> Option<Members> {
         self.first.council()
+    }
+
+    fn has_new_owner(&self, client: ClientId) -> bool {
+        self.first.has_new_owner(client)
+    }
+
+    fn entries_taken_by(command: &Self::Command) -> u64 {
+        if let Extended::First(command) = command { L::entries_taken_by(command) } else { 1 }
+    }
+
+    fn newest_version() -> u32 {
+        L::newest_version()
+    }
+
+    fn group_version(&self) -> u32 {
+        self.first.group_version()
+    }
+
+    fn set_group_version(&mut self, version: u32) {
+        self.first.set_group_version(version);
+    }
+
+    #[inline]
+    fn command_version(command: &Self::Command) -> u32 {
+        if let Extended::First(command) = command { L::command_version(command) } else { 1 }
+    }
+
+    #[inline]
+    fn has_failed(&self) -> bool {
+        self.first.has_failed()
     }
 
     fn rules_number(&self) -> Option<RulesNumber> {

@@ -93,11 +93,10 @@ pub trait Service:
         None
     }
 
-    /// Whether a command can only make the state smaller. While the state is larger than 256 MiB, a leader takes no other command. With
-    /// `None` it guesses: it takes a command of at most 128 bytes, until the state has twice that size.
+    /// As [`StateMachine::shrinks_state`], which is its default. The limit of the state is 256 MiB.
     #[must_use]
-    fn shrinks(_: &Self::Command) -> Option<bool> {
-        None
+    fn shrinks(command: &Self::Command) -> Option<bool> {
+        Self::shrinks_state(command)
     }
 
     /// Whether the last snapshot has failed because it could not be decoded, and not because of its size.

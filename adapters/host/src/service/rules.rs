@@ -1,26 +1,13 @@
-//! How the members of a group raise its [rules number](quorate::rules) during an upgrade.
-//!
-//! 1. While its program knows newer rules than the state has, a member asks all others which rules they know. A member
-//!    that does not answer counts as one that knows rules 1.
-//! 2. A member that has heard from all in two rounds in a row sends a *decree* with the highest number that all know.
-//! 3. In a Raft group the leader appends the command that raises the number, once it has a decree. Where members may lie, the
-//!    command is a request that is valid only with the signed decrees of `f + 1` members. One of them is correct, so no
-//!    liar can put anything into a log that a correct member cannot read.
+//! How servers raise the [rules number](quorate::rules) of a group during an upgrade. The members ask each other which rules their programs
+//! know, and raise the number through the log as their [`Policy`] allows.
 //!
 //! A node with many groups raises the number of the directory in this way. The leader of each group then raises that of its
 //! group to the same.
 //!
-//! The [version](super::application::Application::version) of an application rises with the same questions, decrees and command.
+//! The [version](super::application::Application::version) of an application rises with the same questions and the same command.
 //!
 //! A node begins every log with rules 1, whatever number its state machine was made with. The number then comes from the
 //! log and the snapshots alone, so it is the same on all members.
-//!
-//! Until the raise, everything that travels in the log or is stored has the form that the older program reads.
-//!
-//! **Rejected designs**
-//!
-//! - *Decrees about the rules number as separate requests to the council.* One liar could put its decree into the order while a correct
-//!   member still runs a program that cannot read it.
 
 use super::Service;
 use super::sealed::SEALED;
@@ -28,19 +15,8 @@ use quorate::StateMachine;
 use quorate::replica::Request;
 use quorate::rules::{RAISER, RulesNumber};
 
-/// When a node agrees to raise the rules number of its group. After the raise, older programs refuse the data folders.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
-pub enum Policy {
-    /// Once the programs of all members know the newer rules.
-    #[default]
-    Raise,
-    /// Never, so that every node can return to an older program.
-    Keep,
-    /// Once the programs of a quorum know the newer rules, for a group in which a member stays silent. A member with an
-    /// older program cannot follow the log from then on. Where members may lie, `f + 1` members need this policy.
-    Force,
-}
+pub(crate) use quorate::__private::agreement::Edition;
+pub use quorate::rules::Policy;
 
 /// Why a node refuses a client's command that [is reserved](is_reserved).
 pub(crate) const NOT_FOR_CLIENTS: &str =
@@ -67,60 +43,20 @@ pub(crate) fn is_reserved<S: StateMachine>(request: &Request<S::Command>) -> boo
     *client == RAISER || S::rules_raised_by(command).is_some()
 }
 
-/// A rules number, and a version of the application.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct Edition {
-    pub(crate) version: u32,
-    pub(crate) rules: RulesNumber,
-}
-
-impl From<RulesNumber> for Edition {
-    fn from(rules: RulesNumber) -> Self {
-        Self { version: 1, rules }
+/// The command that raises a group to an edition.
+pub(crate) fn raise_command<S: Service>(to: Edition) -> Option<S::Command> {
+    if to.version > 1 {
+        S::raise_version(to.rules, to.version, SEALED)
+    } else {
+        S::raise_rules(to.rules)
     }
 }
 
-impl Default for Edition {
-    fn default() -> Self {
-        RulesNumber::FIRST.into()
-    }
-}
-
-impl Edition {
-    pub(crate) fn of(state: &impl StateMachine) -> Self {
-        Self { version: state.group_version(), rules: state.rules_number().unwrap_or_default() }
-    }
-
-    /// The higher of both rules numbers, and of both versions.
-    pub(crate) fn join(self, other: Self) -> Self {
-        Self { version: self.version.max(other.version), rules: self.rules.max(other.rules) }
-    }
-
-    /// Whether this has a higher rules number or a higher version.
-    pub(crate) fn exceeds(self, other: Self) -> bool {
-        self.join(other) != other
-    }
-
-    /// The command that raises a group to this.
-    pub(crate) fn command<S: Service>(self) -> Option<S::Command> {
-        if self.version > 1 {
-            S::raise_version(self.rules, self.version, SEALED)
-        } else {
-            S::raise_rules(self.rules)
-        }
-    }
-
-    /// The sequence number of that command. It rises with either part.
-    pub(crate) fn sequence(self) -> u64 {
-        u64::from(self.version.saturating_sub(1)) << 8 | u64::from(self.rules.number())
-    }
-
-    /// The requests with which the leader of a Raft group submits it. All leaders use the same session and sequence number, so the
-    /// command takes effect once.
-    pub(crate) fn requests<C>(self, command: C) -> [Request<C>; 2] {
-        let (client, sequence) = (RAISER, self.sequence());
-        [Request::Open { client }, Request::Command { client, sequence, command }]
-    }
+/// The requests with which the leader of a Raft group submits that command. All leaders use the same session and sequence number, so the
+/// command takes effect once.
+pub(crate) fn raise_requests<C>(to: Edition, command: C) -> [Request<C>; 2] {
+    let sequence = to.sequence();
+    [Request::Open { client: RAISER }, Request::Command { client: RAISER, sequence, command }]
 }
 
 #[cfg(test)]

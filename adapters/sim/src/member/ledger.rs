@@ -246,6 +246,10 @@ impl StateMachine for Ledger {
         self.leases.due().map(|(at, _)| (at, Command::Expire))
     }
 
+    fn newest_version() -> u32 {
+        RELEASE.get().min(2)
+    }
+
     fn command_version(command: &Command) -> u32 {
         if matches!(command, Command::ListNovel(_)) { 2 } else { 1 }
     }

@@ -6,7 +6,7 @@ use super::Io;
 use super::directory::DIRECTORY;
 use super::driver::Driver;
 use super::wire::{Topic, encode_beside};
-use crate::group::agreement::{Agreement, Message};
+use crate::group::agreement::{self, Agreement};
 use crate::group::comparison::{Comparison, PAUSE};
 use crate::group::raft_member::Unread;
 use crate::group::{Stopped, earlier};
@@ -52,7 +52,7 @@ impl Applications {
 }
 
 const fn edition(version: u32) -> Edition {
-    Edition { version, rules: RulesNumber::FIRST }
+    Edition::new(RulesNumber::FIRST, version)
 }
 
 impl<S: Service> Driver<S> {
@@ -97,15 +97,16 @@ impl<S: Service> Driver<S> {
             return;
         }
         let nodes = self.nodes_with(present);
-        let (messages, _) = self.applications.agreement.settle(self.now.mono, nodes, &|_| None);
-        messages
-            .into_iter()
-            .for_each(|it| self.send_about(|_| true, Topic::Version, &it.to_bytes()));
+        for message in
+            self.applications.agreement.settle(self.now.mono, nodes, &|_| None).messages.iter()
+        {
+            self.send_about(|_| true, Topic::Version, &agreement::encode(*message));
+        }
         // Without a group to raise, nothing would keep the nodes from returning to the earlier program.
-        if let Some((to, _)) = self.applications.agreement.take_raise(1)
+        if let Some(raise) = self.applications.agreement.take_raise(1)
             && self.node.groups().any(|it| it != DIRECTORY && self.takes_commands(it))
         {
-            self.learn_version(to.version);
+            self.learn_version(raise.to.version);
         }
     }
 
@@ -122,10 +123,10 @@ impl<S: Service> Driver<S> {
     }
 
     pub(super) fn hear_about_version(&mut self, from: NodeId, bytes: &[u8]) -> Option<()> {
-        let (slot, message) = (self.agrees_as(from)?, Message::from_bytes(bytes)?);
+        let (slot, message) = (self.agrees_as(from)?, agreement::decode(bytes)?);
         let answer =
             self.applications.agreement.hear(self.now.mono, slot, message, &|_, _| true)?;
-        self.send_about(|it| *it == from, Topic::Version, &answer.to_bytes());
+        self.send_about(|it| *it == from, Topic::Version, &agreement::encode(answer));
         Some(())
     }
 
@@ -178,6 +179,6 @@ impl<S: Service> Driver<S> {
         name: &dyn Fn(Slot) -> u64,
     ) -> Vec<(String, u64)> {
         let version = self.vitals(group).map_or(self.applications.version, |it| it.version);
-        self.applications.agreement.standing(edition(version)).version_figures(name)
+        agreement::version_figures(self.applications.agreement.standing(edition(version)), name)
     }
 }

@@ -7,10 +7,10 @@ use super::driver::Driver;
 use super::state::{OneOf, State};
 use super::view::View;
 use super::wire::encode_beside;
-use crate::group::agreement::{Agreement, Group, Message};
+use crate::group::agreement::{self, Agreement, Group, Message};
 use crate::observer::rules_line;
 use crate::service::Service;
-use crate::service::rules::{Edition, Policy};
+use crate::service::rules::{Edition, Policy, raise_command, raise_requests};
 use crate::sorted::SortedSet;
 use quorate::StateMachine as _;
 use quorate::id::{GroupId, Members, NodeId, Slot};
@@ -80,10 +80,11 @@ impl<S: Service> Driver<S> {
     }
 
     /// These nodes, for an agreement about what follows this edition.
-    pub(super) fn nodes_with(&self, rules: Edition) -> Group {
+    pub(super) fn nodes_with(&self, edition: Edition) -> Group {
         let members: Members = self.agreeing().into_iter().map(|it| it.0).collect();
         let quorum = (members.len() / 2).saturating_add(1);
-        Group { rules, members, voters: members, quorum, timeout: self.settings.election_timeout }
+        let round = agreement::round(self.settings.election_timeout);
+        Group { edition, members, voters: members, quorum, round }
     }
 
     pub(super) fn agrees_as(&self, node: NodeId) -> Option<Slot> {
@@ -110,19 +111,19 @@ impl<S: Service> Driver<S> {
             }
             it.known = it.known.min(OF_GROUPS.into()).max(number);
         }
-        [it.figures(&name), of_version].concat()
+        [agreement::figures(it, &name), of_version].concat()
     }
 
     /// Handles another node's message about the rules number.
     pub(super) fn hear_rules(&mut self, from: NodeId, bytes: &[u8]) {
-        let Some(message) = Message::from_bytes(bytes) else { return };
+        let Some(message) = agreement::decode(bytes) else { return };
         let Some(slot) = self.agrees_as(from) else { return };
         let answer = self.raising.agreement.hear(self.now.mono, slot, message, &|_, _| true);
         answer.into_iter().for_each(|it| self.send_rules(|to| to == from, it));
     }
 
     fn send_rules(&mut self, is_receiver: impl Fn(NodeId) -> bool, message: Message) {
-        let item = encode_beside(message.to_bytes());
+        let item = encode_beside(agreement::encode(message));
         let receivers = self.frames.iter_mut().filter(|(node, _)| is_receiver(**node));
         receivers.for_each(|(_, frames)| frames.push(&item));
     }
@@ -153,10 +154,7 @@ impl<S: Service> Driver<S> {
         for group in std::mem::take(&mut self.raising.behind) {
             let Some(replica) = self.node.group(group) else { continue };
             let version = self.vitals(group).map(|it| it.version);
-            let to = Edition {
-                rules,
-                version: version.map_or(1, |it| it.max(self.applications.version)),
-            };
+            let to = Edition::new(rules, version.map_or(1, |it| it.max(self.applications.version)));
             let is_behind = replica.state().rules_number().is_some_and(|it| it < rules)
                 || version.is_some_and(|it| it < to.version);
             if !is_behind || !replica.raft().leads() {
@@ -173,17 +171,17 @@ impl<S: Service> Driver<S> {
     /// Agrees with the other nodes on the number of the directory, which has this one.
     fn agree(&mut self, rules: RulesNumber, io: &mut impl Io) {
         let group = self.nodes_with(rules.into());
-        let (messages, risen) = self.raising.agreement.settle(self.now.mono, group, &|_| None);
-        messages.into_iter().for_each(|it| self.send_rules(|_| true, it));
-        if let Some(to) = risen {
+        let settled = self.raising.agreement.settle(self.now.mono, group, &|_| None);
+        settled.messages.iter().for_each(|it| self.send_rules(|_| true, *it));
+        if let Some(to) = settled.risen {
             io.log(&rules_line(to.number()).by(self.settings.me));
             self.raising.behind.extend(self.groups.keys());
         }
         if self.takes_commands(DIRECTORY)
-            && let Some((to, _)) = self.raising.agreement.take_raise(1)
+            && let Some(raise) = self.raising.agreement.take_raise(1)
         {
             // If the directory refuses, the next round tries again.
-            self.raise(DIRECTORY, to, io);
+            self.raise(DIRECTORY, raise.to, io);
         }
     }
 
@@ -191,11 +189,11 @@ impl<S: Service> Driver<S> {
     fn raise(&mut self, group: GroupId, to: Edition, io: &mut impl Io) -> bool {
         let last = |it: &Self| it.node.group(group).map(|it| it.raft().log().last());
         let command = match self.node.group(group).map(replica::Replica::state) {
-            Some(State::Directory(_)) => to.command::<Directory>().map(OneOf::Directory),
-            _ => to.command::<S>().map(OneOf::Service),
+            Some(State::Directory(_)) => raise_command::<Directory>(to).map(OneOf::Directory),
+            _ => raise_command::<S>(to).map(OneOf::Service),
         };
         let Some(command) = command else { return true };
-        let (before, requests) = (last(self), to.requests(command));
+        let (before, requests) = (last(self), raise_requests(to, command));
         self.submit(group, &requests, io);
         last(self) != before
     }

@@ -5,7 +5,7 @@ use crate::service::Service;
 use crate::wire::protocol::{Ask, Request};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::hlc::Stamp;
-use quorate::id::{ClientId, Index};
+use quorate::id::{ClientId, Index, Members};
 use quorate::rules::RulesNumber;
 use quorate::{Position, StateMachine, replica};
 use serde::{Deserialize, Serialize, Serializer};
@@ -63,9 +63,10 @@ impl<S: Service> StateMachine for State<S> {
     type Response = ResponseOf<S>;
 
     const MEASURES_TIME: bool = S::MEASURES_TIME;
+    const IGNORES_TIME: bool = S::IGNORES_TIME && Directory::IGNORES_TIME;
 
     fn is_detached(&self) -> bool {
-        S::IS_DETACHED && matches!(self, Self::Service(_))
+        self.service().is_some_and(S::is_detached)
     }
 
     fn apply(&mut self, at: Position, command: &Self::Command) -> Self::Response {
@@ -90,6 +91,20 @@ impl<S: Service> StateMachine for State<S> {
         match (self, command) {
             (Self::Service(state), OneOf::Service(command)) => {
                 OneOf::Service(state.apply_for(client, at, command))
+            }
+            (state, command) => state.apply(at, command),
+        }
+    }
+
+    fn apply_request(
+        &mut self,
+        request: (ClientId, u64),
+        at: Position,
+        command: &Self::Command,
+    ) -> Self::Response {
+        match (self, command) {
+            (Self::Service(state), OneOf::Service(command)) => {
+                OneOf::Service(state.apply_request(request, at, command))
             }
             (state, command) => state.apply(at, command),
         }
@@ -121,6 +136,40 @@ impl<S: Service> StateMachine for State<S> {
         }
     }
 
+    fn resize(&mut self, room: usize) -> bool {
+        if let Self::Service(state) = self { state.resize(room) } else { false }
+    }
+
+    fn shrinks_state(command: &Self::Command) -> Option<bool> {
+        if let OneOf::Service(it) = command { S::shrinks_state(it) } else { None }
+    }
+
+    fn council(&self) -> Option<Members> {
+        self.service()?.council()
+    }
+
+    fn has_new_owner(&self, client: ClientId) -> bool {
+        self.service().is_some_and(|it| it.has_new_owner(client))
+    }
+
+    fn entries_taken_by(command: &Self::Command) -> u64 {
+        if let OneOf::Service(it) = command { S::entries_taken_by(it) } else { 1 }
+    }
+
+    fn newest_version() -> u32 {
+        S::newest_version()
+    }
+
+    fn group_version(&self) -> u32 {
+        self.service().map_or(1, S::group_version)
+    }
+
+    fn set_group_version(&mut self, version: u32) {
+        if let Self::Service(state) = self {
+            state.set_group_version(version);
+        }
+    }
+
     fn has_failed(&self) -> bool {
         self.service().is_some_and(S::has_failed)
     }
@@ -134,6 +183,18 @@ impl<S: Service> StateMachine for State<S> {
             Self::Directory(state) => state.rules_number(),
             Self::Service(state) => state.rules_number(),
         }
+    }
+
+    fn set_rules_number(&mut self, rules: RulesNumber) {
+        match self {
+            Self::Directory(state) => state.set_rules_number(rules),
+            Self::Service(state) => state.set_rules_number(rules),
+        }
+    }
+
+    /// That of a service. The directory has a command of its own.
+    fn raise_rules(to: RulesNumber) -> Option<Self::Command> {
+        S::raise_rules(to).map(OneOf::Service)
     }
 
     fn rules_raised_by(command: &Self::Command) -> Option<RulesNumber> {

@@ -5,6 +5,7 @@
 
 use super::member::Member;
 use crate::config::council::Config;
+use crate::group::agreement;
 use crate::observer::health::Readiness;
 use crate::service::Service;
 use crate::service::sealed::SEALED;
@@ -174,7 +175,11 @@ impl<S: Service> Member<S> {
         let mut figures: BTreeMap<_, _> =
             named.map(|(name, value)| (name.to_owned(), value)).collect();
         figures.extend(self.accused().iter().map(|slot| (format!("{ACCUSED}{slot}"), 1)));
-        figures.extend(self.rules().iter().flat_map(|it| it.figures(&|slot| slot.number().into())));
+        figures.extend(
+            self.rules()
+                .into_iter()
+                .flat_map(|it| agreement::figures(it, &|slot| slot.number().into())),
+        );
         figures.extend(self.comparison.figures(self.verifier().scope().group));
         figures.extend(self.syncs().figures("sync"));
         MemberStatus(figures, Readiness::Ready)

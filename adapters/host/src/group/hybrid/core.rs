@@ -1,7 +1,7 @@
 //! The machine that the driver of such a node steps: a group with its replica.
 
 use super::generation::{Answers, Generation};
-use crate::group::agreement::Standing;
+use crate::group::agreement::{self, Standing};
 use crate::group::degraded::Degradable;
 use crate::group::raft::driver::Core;
 use crate::service::Service;
@@ -307,9 +307,9 @@ impl<S: Service<Command: Codec>> Core<S> for GroupCore<S> {
     fn named_figures(&self) -> Vec<(String, u64)> {
         let Some(CouncilView { mut rules, .. }) = self.council else { return Vec::new() };
         let of_replica = self.group.replica().state().rules_number();
-        rules.number.rules = rules.number.rules.min(of_replica.unwrap_or(rules.number.rules));
-        rules.number.version = self.vitals(SEALED).map_or(rules.number.version, |it| it.version);
-        rules.figures(&|slot| self.node_at(slot))
+        rules.edition.rules = rules.edition.rules.min(of_replica.unwrap_or(rules.edition.rules));
+        rules.edition.version = self.vitals(SEALED).map_or(rules.edition.version, |it| it.version);
+        agreement::figures(rules, &|slot| self.node_at(slot))
     }
 
     fn step<X: Outbox<replica::Output>>(

@@ -267,6 +267,10 @@ impl<A: Application> StateMachine for Hosted<A> {
             .then_some((from, Command::Own(command)))
     }
 
+    fn shrinks_state(command: &Command<A>) -> Option<bool> {
+        A::shrinks(command.own()?)
+    }
+
     fn group_version(&self) -> u32 {
         self.vitals.version
     }
@@ -396,10 +400,6 @@ impl<A: Application> Service for Hosted<A> {
 
     fn interface(_: Sealed) -> Option<std::rc::Rc<[u8]>> {
         Some(super::shape::Interface::of::<A>())
-    }
-
-    fn shrinks(command: &Command<A>) -> Option<bool> {
-        A::shrinks(command.own()?)
     }
 
     fn is_unreadable(&self, _: Sealed) -> bool {

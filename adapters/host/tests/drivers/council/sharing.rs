@@ -7,6 +7,7 @@ use quorate::id::{ClientId, Digest, EntryId, Slot};
 use quorate::lease::custody::{Command, Custody};
 use quorate::lease::{self, Name};
 use quorate::pbft::{Message, Phase};
+use quorate::rules::RulesNumber;
 use quorate::time::Span;
 use quorate::{Position, StateMachine};
 use quorate_host::client::signed::{Call, Caller};
@@ -18,6 +19,8 @@ use quorate_kit::Plan;
 use quorate_kit::drivers::{Council, Flight, carrying, client_keys};
 use std::sync::Arc;
 use std::time::Duration;
+
+const NEWEST: u8 = RulesNumber::NEWEST.number();
 
 const RULES: Digest = Digest::new(*b"quorate: which rules do you know");
 const EMPTY_PATH: [u8; 10] = *b"\0\0\xffshared\xff";
@@ -50,7 +53,7 @@ fn raised(loses: fn(u8, u8, &Packet) -> bool) -> Council<Custody> {
             council.pass(Span::millis(10));
         }
     }
-    assert_eq!(rules(&council)[1], 7, "setup");
+    assert_eq!(rules(&council)[1], NEWEST, "setup");
     council
 }
 
@@ -148,7 +151,7 @@ fn a_lying_primary_that_splits_the_raise_is_replaced() {
     });
     let mut callers = callers(&council);
     assert_eq!(call(&mut council, &mut callers, Kind::Command, &[acquire(0)]), [true], "setup");
-    assert_eq!(rules(&council), [7, 7, 1, 1], "setup");
+    assert_eq!(rules(&council), [NEWEST, NEWEST, 1, 1], "setup");
     // From now on nothing between correct parties is lost. The primary ignores all requests.
     council.lose(|from, to, it| {
         withheld(from, to, it)

@@ -9,6 +9,7 @@ use quorate::data;
 use quorate::hlc::Stamp;
 use quorate::id::{Digest, GroupId, Index, Slot};
 use quorate::pbft::{self, Checkpoint, Message};
+use quorate::rules::RulesNumber;
 use quorate::time::Span;
 use quorate_host::__private::among_liars::Source;
 use quorate_host::__private::sign_under_one_root;
@@ -28,6 +29,8 @@ use quorate_kit::simulated::{ANN, BOB, Line, Wires, World};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
+const NEWEST: u64 = RulesNumber::NEWEST.number() as u64;
+
 struct Load {
     world: World,
     client: Client<Both>,
@@ -44,7 +47,7 @@ impl Load {
             .operate(1, |it| it.create(group(1), group(groups)).and_then(|_| it.await_all()))
             .unwrap();
         world.pass(3_000);
-        assert_eq!(world.figure_in(1, 0, "rules "), 7);
+        assert_eq!(world.figure_in(1, 0, "rules "), NEWEST);
         let counts = (1..=groups).map(|it| (group(it), 0)).collect();
         Self { client: world.signing_client(ANN, 1), wires: Wires::default(), world, counts }
     }
@@ -374,7 +377,7 @@ fn k12_a_node_that_has_missed_rules_7_catches_up_and_completes_a_quorum() {
     let mut load =
         Load { client: world.signing_client(ANN, 1), wires: Wires::default(), world, counts };
     load.count_to(2);
-    assert_eq!([1, 4].map(|id| load.world.figure_in(id, 0, "rules ")), [7, 6]);
+    assert_eq!([1, 4].map(|id| load.world.figure_in(id, 0, "rules ")), [NEWEST, 6]);
     load.world.kill(3);
     is_deaf.store(false, Ordering::Relaxed);
     load.count_to(3);

@@ -16,7 +16,8 @@ use crate::swarm::run::words_of;
 use crate::swarm::states::{Cause, Mismatch, Outcome, StateLog};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::hlc::Stamp;
-use quorate::id::{ClientId, EntryId};
+use quorate::id::{ClientId, EntryId, Index, Members};
+use quorate::rules::RulesNumber;
 use quorate::{Position, StateMachine};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -260,6 +261,7 @@ impl<S: Workload> StateMachine for Watched<S> {
     type Response = S::Response;
 
     const MEASURES_TIME: bool = S::MEASURES_TIME;
+    const IGNORES_TIME: bool = S::IGNORES_TIME;
 
     fn apply(&mut self, at: Position, command: &S::Command) -> S::Response {
         self.apply_and_check(at, command, |state| state.apply(at, command))
@@ -267,6 +269,15 @@ impl<S: Workload> StateMachine for Watched<S> {
 
     fn apply_for(&mut self, client: ClientId, at: Position, command: &S::Command) -> S::Response {
         self.apply_and_check(at, command, |state| state.apply_for(client, at, command))
+    }
+
+    fn apply_request(
+        &mut self,
+        request: (ClientId, u64),
+        at: Position,
+        command: &S::Command,
+    ) -> S::Response {
+        self.apply_and_check(at, command, |state| state.apply_request(request, at, command))
     }
 
     fn weight(command: &S::Command) -> u64 {
@@ -284,6 +295,70 @@ impl<S: Workload> StateMachine for Watched<S> {
 
     fn due(&self) -> Option<(Stamp, S::Command)> {
         self.state.due()
+    }
+
+    fn group_begins(&mut self, after: Index) {
+        self.state.group_begins(after);
+    }
+
+    fn resize(&mut self, room: usize) -> bool {
+        self.state.resize(room)
+    }
+
+    fn shrinks_state(command: &S::Command) -> Option<bool> {
+        S::shrinks_state(command)
+    }
+
+    fn council(&self) -> Option<Members> {
+        self.state.council()
+    }
+
+    fn has_new_owner(&self, client: ClientId) -> bool {
+        self.state.has_new_owner(client)
+    }
+
+    fn entries_taken_by(command: &S::Command) -> u64 {
+        S::entries_taken_by(command)
+    }
+
+    fn rules_number(&self) -> Option<RulesNumber> {
+        self.state.rules_number()
+    }
+
+    fn set_rules_number(&mut self, rules: RulesNumber) {
+        self.state.set_rules_number(rules);
+    }
+
+    fn raise_rules(to: RulesNumber) -> Option<S::Command> {
+        S::raise_rules(to)
+    }
+
+    fn rules_raised_by(command: &S::Command) -> Option<RulesNumber> {
+        S::rules_raised_by(command)
+    }
+
+    fn rules_needed_by(command: &S::Command) -> RulesNumber {
+        S::rules_needed_by(command)
+    }
+
+    fn newest_version() -> u32 {
+        S::newest_version()
+    }
+
+    fn group_version(&self) -> u32 {
+        self.state.group_version()
+    }
+
+    fn set_group_version(&mut self, version: u32) {
+        self.state.set_group_version(version);
+    }
+
+    fn command_version(command: &S::Command) -> u32 {
+        S::command_version(command)
+    }
+
+    fn has_failed(&self) -> bool {
+        self.state.has_failed()
     }
 
     fn snapshot<T: Sink + ?Sized>(&self, sink: &mut T) -> Result<(), NoRoom> {

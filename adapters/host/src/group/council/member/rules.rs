@@ -4,11 +4,11 @@
 //! Each message travels as a payload with the digest [`RULES`]. Version 0.1.0 drops a payload that it has not asked for.
 
 use super::{Effect, Member};
-use crate::group::agreement::{Agreement, Group, Message, Standing};
+use crate::group::agreement::{self, Agreement, Group, Message, Standing};
 use crate::group::council::Asked;
 use crate::group::council::wire::{Packet, read};
 use crate::service::Service;
-use crate::service::rules::{Edition, Policy};
+use crate::service::rules::{Edition, Policy, raise_command};
 use crate::service::sealed::SEALED;
 use crate::signing::{Request, Signature};
 use quorate::Event;
@@ -21,12 +21,12 @@ use std::sync::Arc;
 pub(crate) const RULES: Digest = Digest::new(*b"quorate: which rules do you know");
 
 fn send(to: Members, message: Message) -> Effect {
-    Effect::Send(to, Arc::new(Packet::Payload(RULES, message.to_bytes())))
+    Effect::Send(to, Arc::new(Packet::Payload(RULES, agreement::encode(message))))
 }
 
 /// The sequence number and the command of the request that raises the number.
 fn raise<S: Service>(to: Edition) -> Option<(u64, Vec<u8>)> {
-    Some((to.sequence(), Asked::<_, ()>::Command(to.command::<S>()?).to_bytes()?))
+    Some((to.sequence(), Asked::<_, ()>::Command(raise_command::<S>(to)?).to_bytes()?))
 }
 
 impl<S: Service> Member<S> {
@@ -45,7 +45,7 @@ impl<S: Service> Member<S> {
     /// The version that the council has, or the next one if it is about to rise.
     pub(crate) fn expected_version(&self) -> u32 {
         let version = self.core.council().state().group_version();
-        let will_rise = self.agreement.expects_more_than(version) && !self.agreement.is_overdue();
+        let will_rise = self.agreement.expects_soon(version);
         version.saturating_add(will_rise.into())
     }
 
@@ -72,11 +72,11 @@ impl<S: Service> Member<S> {
         bytes: &[u8],
         effects: &mut Vec<Effect>,
     ) {
-        let Some(message) = Message::from_bytes(bytes) else {
+        let Some(message) = agreement::decode(bytes) else {
             return self.hear_trail(now.mono, from, bytes);
         };
-        let is_valid = |to, signature: Option<Signature>| {
-            raise::<S>(to).zip(signature).is_some_and(|((sequence, command), signature)| {
+        let is_valid = |to, signature: &Option<Signature>| {
+            raise::<S>(to).zip(*signature).is_some_and(|((sequence, command), signature)| {
                 self.host.verifier.decree(sequence, &command, (from, signature)).is_ok()
             })
         };
@@ -87,22 +87,24 @@ impl<S: Service> Member<S> {
 
     /// Asks and decrees when that is due, and submits the request once enough members have decreed.
     pub(super) fn follow_rules(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        let Some(rules) = self.edition().filter(|it| !self.agreement.is_settled(*it)) else {
+        let Some(edition) = self.edition().filter(|it| !self.agreement.is_settled(*it)) else {
             return;
         };
         let config = self.core.council().pbft().config();
-        let (members, timeout) = (config.members, config.timeout);
+        let members = config.members;
+        let round = agreement::round(config.timeout);
         let (others, quorum) = (members.without(self.me), quorum::correct(members.len()));
-        let group = Group { rules, members, voters: members, quorum, timeout };
+        let group = Group { edition, members, voters: members, quorum, round };
         let sign = |to| raise::<S>(to).map(|(sequence, it)| self.host.signer.decree(sequence, &it));
-        let (messages, risen) = self.agreement.settle(now.mono, group, &sign);
-        effects.extend(messages.into_iter().map(|it| send(others, it)));
-        effects.extend(risen.map(|to| Effect::Event(Event::RulesRaised { to: to.number() })));
+        let settled = self.agreement.settle(now.mono, group, &sign);
+        effects.extend(settled.messages.iter().map(|it| send(others, *it)));
+        effects
+            .extend(settled.risen.map(|to| Effect::Event(Event::RulesRaised { to: to.number() })));
 
         let needed = quorum::liars(members.len()).saturating_add(1);
-        let request = self.agreement.take_raise(needed).and_then(|(to, decrees)| {
-            let (sequence, command) = raise::<S>(to)?;
-            let decrees = decrees.into_iter().map(|(from, it)| Some((from, it?)));
+        let request = self.agreement.take_raise(needed).and_then(|agreed| {
+            let (sequence, command) = raise::<S>(agreed.to)?;
+            let decrees = agreed.proofs.iter().map(|(from, it)| Some((*from, (*it)?)));
             Request::decreed(sequence, &command, &decrees.collect::<Option<Vec<_>>>()?)
         });
         if let Some(request) = request.and_then(|it| read(&self.host.verifier, it).ok()) {

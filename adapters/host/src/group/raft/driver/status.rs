@@ -3,6 +3,7 @@
 use super::machine::Core;
 use super::runtime::Io;
 use super::{Body, Driver};
+use crate::group::agreement;
 use crate::group::raft_member::{lines_of, role_of};
 use crate::observer::Survey;
 use crate::observer::health::{DiskProbe, Health};
@@ -80,8 +81,11 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         let state = state.map(|(name, value)| (name.to_owned(), value));
         let state = state.chain(self.core.named_figures());
         let node = |slot| self.node(slot).map_or(0, NodeId::number);
-        let state = state
-            .chain(self.agreement.iter().flat_map(|it| it.standing(self.edition()).figures(&node)));
+        let state = state.chain(
+            self.agreement
+                .iter()
+                .flat_map(|it| agreement::figures(it.standing(self.edition()), &node)),
+        );
         let state = state.chain(self.comparison.figures(self.group));
         // Those of a node with many groups take the place of the directory's own.
         let (own, of_node) =

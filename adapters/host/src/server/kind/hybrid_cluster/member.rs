@@ -414,7 +414,7 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
     }
 
     fn rules(&self) -> Edition {
-        self.served.member.council.rules().unwrap_or_default().number
+        self.served.member.council.rules().unwrap_or_default().edition
     }
 
     fn expected_version(&self) -> u32 {
