@@ -164,6 +164,12 @@ pub enum Event {
     },
     /// A state that was too large is within its limit again.
     StateFits,
+    /// The members of a group with Raft and PBFT do not encode their states to the same bytes. Either several checkpoints in a row were
+    /// not certified, or this member's state differs from a certified one. Without certified states the log fills up, and the group stops.
+    StatesDiffer {
+        /// The last entry of this member's state.
+        at: Index,
+    },
 }
 
 impl Event {
@@ -198,6 +204,7 @@ impl Event {
             Self::StateLarge { .. } => 25,
             Self::StateTooLarge { .. } => 26,
             Self::StateFits => 27,
+            Self::StatesDiffer { .. } => 28,
         }
     }
 }

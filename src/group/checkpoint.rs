@@ -4,12 +4,17 @@ use super::certified::CertifiedLog;
 use super::outbox::GroupOutbox;
 use super::point::digest_of;
 use super::{Checkpoint, Command, Group, HashFunction, Output, Point};
+use crate::event::Event;
 use crate::id::{Digest, Index};
 use crate::machine::{Machine, Outbox, Refused};
 use crate::raft::Snapshot;
 use crate::replica::{self, Replica};
 use crate::state_machine::StateMachine;
 use crate::time::Now;
+
+/// After so many checkpoints in a row that were not certified, a member reports that the states differ. One or two can also fail because
+/// members are behind.
+const UNCERTIFIED: u8 = 3;
 
 /// A snapshot that this member has taken at an opening, or fetched.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -35,10 +40,13 @@ pub(super) struct Snapshots {
     wanted_epoch: u32,
     /// The last entry after which the state was found larger than a snapshot may be. The log fills up, and then leaders refuse requests.
     too_large_at: Option<Index>,
+    /// How many of this member's snapshots in a row were not certified, up to [`UNCERTIFIED`].
+    uncertified: u8,
 }
 
 impl Snapshots {
-    pub(super) const NONE: Self = Self { taken: None, wanted_epoch: 0, too_large_at: None };
+    pub(super) const NONE: Self =
+        Self { taken: None, wanted_epoch: 0, too_large_at: None, uncertified: 0 };
 
     /// Holds a snapshot that is on the disk from before a restart, if it is intact.
     pub(super) fn recover(&mut self, snapshot: Option<Snapshot>, state: Digest) {
@@ -59,6 +67,16 @@ impl Snapshots {
 
     const fn release(&mut self) {
         self.taken = None;
+        self.uncertified = 0;
+    }
+
+    /// The next checkpoint replaces the snapshot. Returns its last entry if too many in a row were not certified.
+    fn give_up(&mut self, certified: &Checkpoint) -> Option<Index> {
+        let at = self.stored()?.snapshot.boundary.index;
+        let has_failed = at > certified.at.entry.index;
+        self.uncertified =
+            if has_failed { self.uncertified.saturating_add(1).min(UNCERTIFIED) } else { 0 };
+        (self.uncertified == UNCERTIFIED).then_some(at)
     }
 
     /// The snapshot, once it is on the disk.
@@ -146,6 +164,12 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         out: &mut GroupOutbox<'_, X>,
     ) {
         if self.lacks_checkpoint() {
+            // A state that is too large leaves the earlier snapshot in its place.
+            if !self.snapshots.is_state_too_large()
+                && let Some(at) = self.snapshots.give_up(self.decided.checkpoint())
+            {
+                out.event(Event::StatesDiffer { at });
+            }
             self.snapshots.take::<S, H, _>(&mut self.replica, out);
         } else if self.snapshots.is_state_too_large()
             && (self.uses_log(1) || self.replica.has_no_bytes_left())
@@ -175,6 +199,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         };
         self.snapshots.release();
         if taken.state != newest.state {
+            out.event(Event::StatesDiffer { at: newest.at.entry.index });
             self.certified = CertifiedLog::UNKNOWN;
             self.fetch_state(now, out);
             return Ok(());

@@ -9,6 +9,7 @@ mod degraded;
 mod doubt;
 mod doubt_races;
 mod early_reports;
+mod encodings;
 mod epochs;
 mod fetching;
 mod leader_races;

@@ -8,11 +8,12 @@ use quorate::group::{
 use quorate::hlc::Stamp;
 use quorate::id::{ClientId, Digest, EntryId, Index, Members, Slot, Term};
 use quorate::limits::{Limits, SERVER};
+use quorate::machine::Outbox;
 use quorate::raft::{self, Message};
 use quorate::replica::{self, Body, Entry, Header, Outcome, Replica, Request};
 use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Now, Span, Wall};
-use quorate::{Machine, Position, StateMachine};
+use quorate::{Event, Machine, Position, StateMachine};
 use std::cell::Cell;
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hasher};
@@ -63,6 +64,27 @@ pub(super) enum Packet<C> {
     Stored(raft::Snapshot),
 }
 
+/// The outputs of a step, and where its member keeps events.
+struct Told<'a> {
+    outputs: Vec<Output>,
+    events: &'a mut Vec<Event>,
+}
+
+impl Outbox<Output> for Told<'_> {
+    fn is_empty(&self) -> bool {
+        self.outputs.is_empty()
+    }
+    fn room(&self) -> usize {
+        usize::MAX
+    }
+    fn push(&mut self, output: Output) {
+        self.outputs.push(output);
+    }
+    fn event(&mut self, event: Event) {
+        self.events.push(event);
+    }
+}
+
 pub(super) type Passes<C> = Box<dyn Fn(usize, usize, &Packet<C>) -> bool>;
 pub(super) type Rewrite<C> = Box<dyn Fn(usize, &mut Packet<C>) -> bool>;
 type Journal<C> = Vec<(raft::Write, Vec<Entry<C>>)>;
@@ -93,6 +115,7 @@ pub(super) struct World<S: StateMachine> {
     pub(super) store_delay: [u64; 4],
     pub(super) stores: [usize; 4],
     pub(super) turns_ended: [usize; 4],
+    pub(super) events: [Vec<Event>; 4],
     pub(super) confirmed_reads: usize,
     pub(super) sequence: u64,
     /// Whether members that hold the time back say so every 100 ms, as those of a host do.
@@ -153,6 +176,7 @@ impl<S: StateMachine<Command: Command>> World<S> {
             store_delay: [0; 4],
             stores: [0; 4],
             turns_ended: [0; 4],
+            events: Default::default(),
             confirmed_reads: 0,
             sequence: 0,
             has_notices: false,
@@ -378,11 +402,12 @@ impl<S: StateMachine<Command: Command>> World<S> {
 
     /// Log writes are durable at once.
     pub(super) fn step(&mut self, at: usize, input: Input<'_, S::Command, Sip>) {
-        let (now, mut out, mut receipts) = (self.now_of(at), Vec::new(), Vec::new());
+        let (now, mut receipts) = (self.now_of(at), Vec::new());
+        let mut out = Told { outputs: Vec::new(), events: &mut self.events[at] };
         if !self.is_up[at] || self.groups[at].step(now, input, &mut out).is_err() {
             return;
         }
-        for output in out {
+        for output in out.outputs {
             let group = &self.groups[at];
             match output {
                 Output::Replica(replica::Output::Persist { receipt, write }) => {

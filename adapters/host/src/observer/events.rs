@@ -197,6 +197,16 @@ impl EventLog {
                 about_size(event)?
             }
             Event::StateTooLarge { .. } | Event::StateFits => about_size(event)?,
+            Event::StatesDiffer { at } => {
+                self.is_due(now, (None, counter), 1)?;
+                let text = format!(
+                    "the encoding of the state at entry {at} differs between members; unless enough of them have the same bytes, no \
+                     snapshot is certified, and the group stops when its log is full. Let equal states encode to equal bytes: use \
+                     `BTreeMap` and `BTreeSet`, or sort what `serialize_with` writes, and let `apply` depend only on the state and \
+                     the command. Then restart the nodes with the corrected program"
+                );
+                (Level::Error, text)
+            }
             Event::RulesRaised { to } => return Some(rules_line(to)),
             _ => return None,
         };
@@ -308,6 +318,7 @@ const fn counter_of(event: Event) -> &'static str {
         Event::StateLarge { .. } => "state_large",
         Event::StateTooLarge { .. } => "state_too_large",
         Event::StateFits => "state_fits",
+        Event::StatesDiffer { .. } => "states_differ",
         // Has no counter, because the figure `rules` shows the number itself.
         Event::RulesRaised { .. } => RULES_RAISED,
         _ => "other_events",
@@ -406,6 +417,15 @@ mod tests {
         let (mut log, client) = (EventLog::default(), quorate::id::ClientId::new(1));
         let line = log.take(at(0), Event::SessionEvicted { client }, |_| String::new());
         assert_eq!((line.unwrap().level, figure(&log, "sessions_evicted")), (Level::Info, 1));
+    }
+
+    #[test]
+    fn states_that_differ_are_logged_once_a_minute() {
+        let mut log = EventLog::default();
+        let event = Event::StatesDiffer { at: quorate::id::Index::new(7) };
+        let [first, second] = [0, 1].map(|it| log.take(at(it), event, |_| String::new()));
+        assert!(first.unwrap().text.starts_with("the encoding of the state at entry 7 differs"));
+        assert_eq!(second, None);
     }
 
     #[test]
