@@ -5,6 +5,7 @@
 
 mod probe;
 mod program;
+mod samples;
 #[cfg(test)]
 mod tests;
 mod trace;

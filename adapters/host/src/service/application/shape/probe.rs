@@ -1,6 +1,7 @@
 //! A `Deserializer` that follows a path into a type, and fails with what the type asks for there.
 //!
-//! It needs no value of a field to reach the next one. So a type that refuses to be traced hides only itself.
+//! It needs no value of a field to reach the next one. So a type that refuses to be traced hides only itself. In a tuple it needs a value
+//! of each earlier element, which `samples.rs` provides.
 
 use serde::de::{self, DeserializeSeed, Deserializer, IntoDeserializer as _, Visitor};
 use std::any::type_name;
@@ -10,10 +11,11 @@ use std::{fmt, mem};
 pub(super) type Names = &'static [&'static str];
 
 /// Chooses a part of a type.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Step {
-    /// An element, or a variant.
+    /// An element of a tuple or a list, the content of an option, or the key or the value of a map.
     Nth(usize),
+    Variant(usize),
     /// A field of a struct.
     Field(&'static str),
     /// Ends a path, and asks what this name of a field or variant stands for.
@@ -35,6 +37,8 @@ pub(super) enum Seen {
     Enum(&'static str, Names),
     /// The same for a name and its aliases.
     Meaning(u64),
+    /// The type has made a value of so many bytes of the trial.
+    Taken(usize),
 }
 
 impl fmt::Display for Seen {
@@ -51,40 +55,72 @@ impl de::Error for Seen {
     }
 }
 
+/// The bytes from which the elements of a tuple that lie before the path are decoded.
+#[derive(Clone, Copy)]
+pub(super) enum Filler<'a> {
+    /// Each element begins with the first of these.
+    Same(&'a [u8]),
+    /// For each step of the path, the encodings of the elements before it.
+    Own(&'a [Vec<Vec<u8>>]),
+}
+
 #[derive(Clone, Copy)]
 pub(super) struct Probe<'a> {
     pub(super) path: &'a [Step],
-    /// The elements of a tuple that lie before the path are decoded from these bytes.
-    pub(super) filler: &'static [u8],
+    pub(super) filler: Filler<'a>,
+    /// With these bytes, the probe decodes the part at the end of the path.
+    pub(super) trial: Option<&'a [u8]>,
     /// Through how many more newtypes it goes. One may contain itself.
     pub(super) wrappers: usize,
 }
 
-/// The next step, and the probe for that part.
-struct Inside<'a>(Step, Probe<'a>);
+/// A type that a probe has entered.
+struct Inside<'a> {
+    step: Step,
+    /// The filler at this step, and how many elements it has filled.
+    filler: Filler<'a>,
+    filled: usize,
+    /// For the part that the step chooses.
+    probe: Probe<'a>,
+}
 
 impl<'a> Probe<'a> {
     fn enter(self, here: Seen) -> Result<Inside<'a>, Seen> {
         let (step, path) = self.path.split_first().ok_or(here)?;
-        Ok(Inside(*step, Self { path, ..self }))
+        let filler = match self.filler {
+            Filler::Own([_, further @ ..]) => Filler::Own(further),
+            other => other,
+        };
+        let probe = Self { path, filler, ..self };
+        Ok(Inside { step: *step, filler: self.filler, filled: 0, probe })
+    }
+
+    /// Follows the rest of the path into a part.
+    fn follow<T: DeserializeSeed<'a>>(self, seed: T) -> Seen {
+        let Some(trial) = self.trial.filter(|_| self.path.is_empty()) else {
+            return seed.deserialize(self).err().unwrap_or(Seen::Unknown);
+        };
+        let mut bytes = postcard::Deserializer::from_bytes(trial);
+        let rest = seed.deserialize(&mut bytes).and_then(|_| bytes.finalize());
+        rest.map_or(Seen::Unknown, |it| Seen::Taken(trial.len() - it.len()))
     }
 }
 
 /// Methods that only differ in what they see.
 macro_rules! methods {
     ($($method:ident($($name:tt: $of:ty),*) => $visit:ident $seen:expr;)*) => {$(
-        fn $method<V: Visitor<'static>>(self, $($name: $of,)* visitor: V) -> Result<V::Value, Seen> {
+        fn $method<V: Visitor<'a>>(self, $($name: $of,)* visitor: V) -> Result<V::Value, Seen> {
             visitor.$visit(self.enter($seen)?)
         }
     )*};
     ($($method:ident $seen:expr,)*) => {$(
-        fn $method<V: Visitor<'static>>(self, _: V) -> Result<V::Value, Seen> {
+        fn $method<V: Visitor<'a>>(self, _: V) -> Result<V::Value, Seen> {
             Err($seen)
         }
     )*};
 }
 
-impl Deserializer<'static> for Probe<'_> {
+impl<'a> Deserializer<'a> for Probe<'a> {
     type Error = Seen;
 
     methods! {
@@ -110,11 +146,11 @@ impl Deserializer<'static> for Probe<'_> {
         deserialize_enum(_: &'static str, names: Names) => visit_enum Seen::Enum(type_name::<V>(), names);
     }
 
-    fn deserialize_option<V: Visitor<'static>>(self, visitor: V) -> Result<V::Value, Seen> {
-        visitor.visit_some(self.enter(Seen::Option)?.1)
+    fn deserialize_option<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, Seen> {
+        visitor.visit_some(self.enter(Seen::Option)?.probe)
     }
 
-    fn deserialize_newtype_struct<V: Visitor<'static>>(
+    fn deserialize_newtype_struct<V: Visitor<'a>>(
         self,
         _: &'static str,
         visitor: V,
@@ -128,15 +164,15 @@ impl Deserializer<'static> for Probe<'_> {
     }
 }
 
-impl de::VariantAccess<'static> for Probe<'_> {
+impl<'a> de::VariantAccess<'a> for Probe<'a> {
     type Error = Seen;
 
     fn unit_variant(self) -> Result<(), Seen> {
         Err(Seen::Tuple(0))
     }
 
-    fn newtype_variant_seed<T: DeserializeSeed<'static>>(self, seed: T) -> Result<T::Value, Seen> {
-        seed.deserialize(self)
+    fn newtype_variant_seed<T: DeserializeSeed<'a>>(self, seed: T) -> Result<T::Value, Seen> {
+        Err(self.follow(seed))
     }
 
     methods! {
@@ -145,11 +181,11 @@ impl de::VariantAccess<'static> for Probe<'_> {
     }
 }
 
-impl Inside<'_> {
+impl<'a> Inside<'a> {
     /// Names the field or variant of the step.
-    fn identify<T: DeserializeSeed<'static>>(&self, seed: T) -> Result<T::Value, Seen> {
-        match self.0 {
-            Step::Nth(nth) => {
+    fn identify<T: DeserializeSeed<'a>>(&self, seed: T) -> Result<T::Value, Seen> {
+        match self.step {
+            Step::Nth(nth) | Step::Variant(nth) => {
                 seed.deserialize(u32::try_from(nth).unwrap_or(u32::MAX).into_deserializer())
             }
             Step::Field(name) => seed.deserialize(name.into_deserializer()),
@@ -165,59 +201,59 @@ impl Inside<'_> {
     }
 }
 
-impl de::SeqAccess<'static> for Inside<'_> {
+impl<'a> de::SeqAccess<'a> for Inside<'a> {
     type Error = Seen;
 
-    fn next_element_seed<T: DeserializeSeed<'static>>(
+    fn next_element_seed<T: DeserializeSeed<'a>>(
         &mut self,
         seed: T,
     ) -> Result<Option<T::Value>, Seen> {
-        let Step::Nth(before @ 1..) = &mut self.0 else {
-            return seed.deserialize(self.1).and(Err(Seen::Unknown));
+        if !matches!(self.step, Step::Nth(nth) if nth > self.filled) {
+            return Err(self.probe.follow(seed));
+        }
+        let bytes = match self.filler {
+            Filler::Same(bytes) => bytes,
+            Filler::Own(all) => {
+                all.first().and_then(|it| it.get(self.filled)).ok_or(Seen::Unknown)?
+            }
         };
-        *before -= 1;
-        let filled = seed.deserialize(&mut postcard::Deserializer::from_bytes(self.1.filler));
+        self.filled += 1;
+        let filled = seed.deserialize(&mut postcard::Deserializer::from_bytes(bytes));
         filled.map(Some).map_err(|_| Seen::Unknown)
     }
 }
 
-impl de::MapAccess<'static> for Inside<'_> {
+impl<'a> de::MapAccess<'a> for Inside<'a> {
     type Error = Seen;
 
-    fn next_key_seed<K: DeserializeSeed<'static>>(
-        &mut self,
-        seed: K,
-    ) -> Result<Option<K::Value>, Seen> {
-        match self.0 {
+    fn next_key_seed<K: DeserializeSeed<'a>>(&mut self, seed: K) -> Result<Option<K::Value>, Seen> {
+        match self.step {
             Step::Nth(_) => de::SeqAccess::next_element_seed(self, seed),
-            Step::Field(_) | Step::Meaning(_) => self.identify(seed).map(Some),
+            Step::Variant(_) | Step::Field(_) | Step::Meaning(_) => self.identify(seed).map(Some),
         }
     }
 
-    fn next_value_seed<V: DeserializeSeed<'static>>(&mut self, seed: V) -> Result<V::Value, Seen> {
-        seed.deserialize(self.1).and(Err(Seen::Unknown))
+    fn next_value_seed<V: DeserializeSeed<'a>>(&mut self, seed: V) -> Result<V::Value, Seen> {
+        Err(self.probe.follow(seed))
     }
 
-    fn next_entry_seed<K: DeserializeSeed<'static>, V: DeserializeSeed<'static>>(
+    fn next_entry_seed<K: DeserializeSeed<'a>, V: DeserializeSeed<'a>>(
         &mut self,
         key: K,
         value: V,
     ) -> Result<Option<(K::Value, V::Value)>, Seen> {
-        match self.0 {
+        match self.step {
             Step::Nth(0) => self.next_value_seed(key).map(|_| None),
             _ => self.next_value_seed(value).map(|_| None),
         }
     }
 }
 
-impl<'a> de::EnumAccess<'static> for Inside<'a> {
+impl<'a> de::EnumAccess<'a> for Inside<'a> {
     type Error = Seen;
     type Variant = Probe<'a>;
 
-    fn variant_seed<T: DeserializeSeed<'static>>(
-        self,
-        seed: T,
-    ) -> Result<(T::Value, Probe<'a>), Seen> {
-        Ok((self.identify(seed)?, self.1))
+    fn variant_seed<T: DeserializeSeed<'a>>(self, seed: T) -> Result<(T::Value, Probe<'a>), Seen> {
+        Ok((self.identify(seed)?, self.probe))
     }
 }

@@ -59,6 +59,66 @@ fn what_keeps_the_encoding_or_cannot_be_traced_fits() {
     Shape::of::<Tree<u8>>(3).fits(&Shape::of::<Tree<i8>>(99), "It", true).unwrap();
 }
 
+/// A text that is checked when it is decoded, as dates and addresses are.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(try_from = "String")]
+struct Checked<const SEPARATOR: char, const PARTS: usize>(String);
+
+impl<const SEPARATOR: char, const PARTS: usize> TryFrom<String> for Checked<SEPARATOR, PARTS> {
+    type Error = &'static str;
+
+    fn try_from(it: String) -> Result<Self, Self::Error> {
+        if it.split(SEPARATOR).count() == PARTS { Ok(Self(it)) } else { Err("another form") }
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(try_from = "Vec<u8>")]
+struct Id<const LENGTH: usize>(Vec<u8>);
+
+impl<const LENGTH: usize> TryFrom<Vec<u8>> for Id<LENGTH> {
+    type Error = &'static str;
+
+    fn try_from(it: Vec<u8>) -> Result<Self, Self::Error> {
+        if it.len() == LENGTH { Ok(Self(it)) } else { Err("another length") }
+    }
+}
+
+type Date = Checked<'-', 3>;
+type Mail = Checked<'@', 2>;
+/// The tracer finds no value of it.
+type Rare = Checked<'|', 2>;
+
+types! {
+    struct Guest { id: Id<20>, mail: Mail, visits: NonZeroU8 }
+    enum Stay { Both(Box<Stay>, Box<Stay>), Secret(Rare), Night { from: Date, guest: (Guest, bool) } }
+    struct Row<T>(Date, Mail, T);
+    enum Booking<A, B, C> { Book(Date, A), Pay(Id<16>, bool, B), Extend(Stay, [Date; 2], (Mail, C)) }
+    struct Named<T> { rare: Rare, amount: T }
+}
+
+#[test]
+fn a_type_that_checks_its_content_hides_nothing_behind_it() {
+    type Old = Booking<u64, u64, u64>;
+    names(compared::<Old, Booking<i64, u64, u64>>(), "`It.Book.1` is i64");
+    names(compared::<Old, Booking<u64, i64, u64>>(), "`It.Pay.2` is i64");
+    names(compared::<Old, Booking<u64, u64, i64>>(), "`It.Extend.2.1` is i64");
+    names(compared::<Row<u64>, Row<i64>>(), "`It.2` is i64");
+    names(compared::<BTreeMap<Rare, Row<u64>>, BTreeMap<Rare, Row<i64>>>(), "`It.1.2` is i64");
+    names(compared::<Named<u64>, Named<i64>>(), "`It.amount` is i64");
+}
+
+/// Released programs see nothing behind a date.
+#[test]
+fn the_shapes_of_released_programs_fit_in_both_directions() {
+    let part = |form| Part { names: Vec::new(), form };
+    let fields = Form::Fields(vec![part(1), part(2), part(2)]);
+    let released = Shape(vec![fields, Form::Plain("a string".to_owned()), Form::Unknown]);
+    let own = Shape::of::<Row<u64>>(99);
+    own.fits(&released, "It", true).unwrap();
+    released.fits(&own, "It", true).unwrap();
+}
+
 /// A version with the state and the answer `S`, the command `C`, and the former state `F`.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(transparent)]

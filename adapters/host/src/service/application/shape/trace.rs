@@ -2,7 +2,8 @@
 //!
 //! serde-reflection cannot do this: it must be told each nested enum, and gives up at the first part that it cannot trace.
 
-use super::probe::{Names, Probe, Seen, Step};
+use super::probe::{Filler, Names, Probe, Seen, Step};
+use super::samples::{self, FILLERS};
 use super::{Form, Part, Shape};
 use crate::sorted::SortedMap;
 use serde::de::DeserializeOwned;
@@ -11,8 +12,8 @@ use std::panic::catch_unwind;
 
 /// What lies deeper in a type is unknown.
 const DEPTH: usize = 32;
-/// Most types take zeros. The others are for numbers that cannot be zero, and for UUIDs.
-const FILLERS: [&[u8]; 3] = [&[0; 128], &[1; 128], &[16; 128]];
+/// For how many parts of a type the tracer looks for a value.
+const SAMPLES: usize = 1 << 12;
 
 struct Tracer {
     ask: fn(Probe<'_>) -> Option<Seen>,
@@ -22,6 +23,10 @@ struct Tracer {
     waiting: VecDeque<(usize, Seen, Vec<Step>)>,
     /// How many more parts are traced.
     room: usize,
+    /// The encoding of a value of the part at each path, if one was found.
+    samples: SortedMap<Vec<Step>, Option<Vec<u8>>>,
+    /// The structs and enums of which a value is being made. One may contain itself.
+    making: Vec<Seen>,
 }
 
 impl Shape {
@@ -37,8 +42,11 @@ impl Shape {
             known: SortedMap::new(),
             waiting: VecDeque::new(),
             room,
+            samples: SortedMap::new(),
+            making: Vec::new(),
         };
-        it.place(it.see(&[]), Vec::new());
+        let whole = it.see(&[]);
+        it.place(whole, Vec::new());
         while let Some((place, seen, path)) = it.waiting.pop_front() {
             it.forms[place] = it.form(seen, &path);
         }
@@ -47,16 +55,102 @@ impl Shape {
 }
 
 impl Tracer {
-    fn see(&self, path: &[Step]) -> Seen {
+    fn see(&mut self, path: &[Step]) -> Seen {
+        let seen = FILLERS.into_iter().find_map(|it| self.probe(path, Filler::Same(it), None));
+        seen.or_else(|| {
+            let before = self.elements_before(path);
+            self.probe(path, Filler::Own(&before), None)
+        })
+        .unwrap_or(Seen::Unknown)
+    }
+
+    fn probe(&self, path: &[Step], filler: Filler<'_>, trial: Option<&[u8]>) -> Option<Seen> {
         let ask = self.ask;
         // A type may panic at a filler.
-        let with =
-            |filler| catch_unwind(|| ask(Probe { path, filler, wrappers: 4 * DEPTH })).ok()?;
-        FILLERS
-            .into_iter()
-            .filter_map(with)
-            .find(|it| *it != Seen::Unknown)
-            .unwrap_or(Seen::Unknown)
+        let seen = catch_unwind(|| ask(Probe { path, filler, trial, wrappers: 4 * DEPTH }));
+        seen.ok()?.filter(|it| *it != Seen::Unknown)
+    }
+
+    /// For each step of a path, values of the elements before it, as far as some are found.
+    fn elements_before(&mut self, path: &[Step]) -> Vec<Vec<Vec<u8>>> {
+        let before = |(depth, step): (usize, &Step)| {
+            let count = if let Step::Nth(nth) = step { *nth } else { 0 };
+            (0..count).map_while(|it| self.sample(&path[..depth], Step::Nth(it))).collect()
+        };
+        path.iter().enumerate().map(before).collect()
+    }
+
+    /// The encoding of a value that a part accepts.
+    fn sample(&mut self, outer: &[Step], step: Step) -> Option<Vec<u8>> {
+        let path = [outer, &[step]].concat();
+        if let Some(known) = self.samples.get(&path) {
+            return known.clone();
+        }
+        if self.samples.len() >= SAMPLES || path.len() > DEPTH {
+            return None;
+        }
+        let before = self.elements_before(&path);
+        let taken = |tracer: &Self, bytes: &[u8]| match tracer.probe(
+            &path,
+            Filler::Own(&before),
+            Some(bytes),
+        )? {
+            Seen::Taken(length) => bytes.get(..length).map(<[u8]>::to_vec),
+            _ => None,
+        };
+        let sample = FILLERS.into_iter().find_map(|it| taken(self, it)).or_else(|| {
+            let seen = self.see(&path);
+            let made = self.made(seen, &path);
+            made.iter().chain(&samples::usual(seen)).find_map(|it| taken(self, it))
+        });
+        self.samples.insert(path, sample.clone());
+        sample
+    }
+
+    /// Encodings that consist of samples of the parts of what was seen at a path.
+    fn made(&mut self, seen: Seen, path: &[Step]) -> Vec<Vec<u8>> {
+        if matches!(seen, Seen::Struct(..) | Seen::Enum(..)) && self.making.contains(&seen) {
+            return Vec::new();
+        }
+        self.making.push(seen);
+        let made = match seen {
+            Seen::List | Seen::Map => {
+                let parts = if seen == Seen::Map { 2 } else { 1 };
+                let item = self.fields(Seen::Tuple(parts), path);
+                item.map(|it| samples::lists_of(&it)).unwrap_or_default()
+            }
+            Seen::Enum(_, names) => (0..self.grouped(path, names).len())
+                .filter_map(|it| self.variant(path, it))
+                .collect(),
+            _ => Vec::from_iter(self.fields(seen, path)),
+        };
+        self.making.pop();
+        made
+    }
+
+    /// A sample of each field of a struct or a tuple.
+    fn fields(&mut self, seen: Seen, path: &[Step]) -> Option<Vec<u8>> {
+        let steps: Vec<_> = match seen {
+            Seen::Tuple(length) if length <= SAMPLES => (0..length).map(Step::Nth).collect(),
+            Seen::Struct(_, names) | Seen::StructVariant(names) => {
+                self.grouped(path, names).into_iter().map(|it| Step::Field(it[0])).collect()
+            }
+            _ => return None,
+        };
+        let all: Option<Vec<_>> = steps.into_iter().map(|it| self.sample(path, it)).collect();
+        all.map(|it| it.concat())
+    }
+
+    fn variant(&mut self, outer: &[Step], nth: usize) -> Option<Vec<u8>> {
+        // Only the content of a newtype variant can be tried alone.
+        let content = self.sample(outer, Step::Variant(nth)).or_else(|| {
+            let path = [outer, &[Step::Variant(nth)]].concat();
+            match self.see(&path) {
+                seen @ (Seen::Tuple(_) | Seen::StructVariant(_)) => self.fields(seen, &path),
+                _ => None,
+            }
+        });
+        content.map(|it| samples::variant(nth, &it))
     }
 
     /// Where the form will be of what was seen at a path.
@@ -79,13 +173,14 @@ impl Tracer {
         self.room = self.room.saturating_sub(1);
         let path = [path, &[step]].concat();
         let names = names.iter().map(|it| (*it).to_owned()).collect();
-        Part { names, form: self.place(self.see(&path), path) }
+        let seen = self.see(&path);
+        Part { names, form: self.place(seen, path) }
     }
 
     /// The names of each field or variant. serde lists aliases like further ones.
-    fn grouped(&self, path: &[Step], names: Names) -> Vec<Names> {
-        let meaning = |name| self.see(&[path, &[Step::Meaning(name)]].concat());
-        let same =
+    fn grouped(&mut self, path: &[Step], names: Names) -> Vec<Names> {
+        let mut meaning = |name| self.see(&[path, &[Step::Meaning(name)]].concat());
+        let mut same =
             |one, other| matches!(meaning(one), it @ Seen::Meaning(_) if it == meaning(other));
         names.chunk_by(|one, other| same(*one, *other)).collect()
     }
@@ -97,7 +192,7 @@ impl Tracer {
                 Form::Fields((0..length).map(|it| self.part(path, Step::Nth(it), &[])).collect())
             }
             _ if self.room == 0 || path.len() >= DEPTH => Form::Unknown,
-            Seen::Unknown | Seen::Meaning(_) | Seen::Tuple(_) => Form::Unknown,
+            Seen::Unknown | Seen::Meaning(_) | Seen::Taken(_) | Seen::Tuple(_) => Form::Unknown,
             Seen::Option => Form::Option(self.part(path, Step::Nth(0), &[]).form),
             Seen::List => Form::List(self.part(path, Step::Nth(0), &[]).form),
             Seen::Bytes => Form::List(self.place(Seen::Plain("u8"), Vec::new())),
@@ -108,7 +203,9 @@ impl Tracer {
             }
             Seen::Enum(_, names) => {
                 let all = self.grouped(path, names).into_iter().enumerate();
-                Form::Variants(all.map(|(nth, it)| self.part(path, Step::Nth(nth), it)).collect())
+                Form::Variants(
+                    all.map(|(nth, it)| self.part(path, Step::Variant(nth), it)).collect(),
+                )
             }
         }
     }
