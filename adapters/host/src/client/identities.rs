@@ -35,7 +35,7 @@ pub enum NoAnswer {
     },
     /// The request took effect, and its answer cannot be read.
     Unreadable,
-    /// The client's certificate allows no commands. The text says why. The request had no effect.
+    /// The client's certificate allows no commands, or the members would misread the request. The text says why. The request had no effect.
     Forbidden(String),
 }
 

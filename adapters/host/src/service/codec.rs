@@ -1,5 +1,6 @@
 //! The core's [`Codec`] for every type that implements serde's traits.
 
+use super::round_trip;
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -12,6 +13,7 @@ use serde::{Deserialize, Serialize};
 ///   `BTreeMap` and `BTreeSet` in what a group replicates.
 /// - postcard does not write field names. It cannot decode types with `#[serde(flatten)]`,
 ///   `#[serde(untagged)]`, `#[serde(tag = "...")]` or `#[serde(skip_serializing_if = "...")]`.
+/// - A field that only one direction skips is misread, and so is each variant after one with `#[serde(skip)]`.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize,
 )]
@@ -20,9 +22,14 @@ pub struct Serde<T>(pub T);
 
 impl<T: Serialize + DeserializeOwned> Codec for Serde<T> {
     /// # Errors
-    /// [`NoRoom`], also if serde cannot encode the value.
+    /// [`NoRoom`], also if the value would not decode as itself. The log then names the part at fault.
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        encode(&self.0, sink)
+        let bytes = round_trip::encode(&self.0);
+        sink.put(
+            &bytes
+                .inspect_err(|why| round_trip::report("a value is not encoded", why))
+                .map_err(|_| NoRoom)?,
+        )
     }
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         let (value, rest) = postcard::take_from_bytes(bytes).map_err(|_| Malformed)?;
@@ -31,13 +38,14 @@ impl<T: Serialize + DeserializeOwned> Codec for Serde<T> {
     }
 }
 
-/// Encodes a borrowed value as [`Serde`] does.
+/// Encodes a borrowed value as [`Serde`] does, without its check.
 pub(crate) fn encode<S: Sink + ?Sized>(value: &impl Serialize, sink: &mut S) -> Result<(), NoRoom> {
     sink.put(&postcard::to_stdvec(value).map_err(|_| NoRoom)?)
 }
 
 /// What a client is told instead of a response that cannot be decoded.
-pub(crate) const RESPONSE_LOST: &str = "the command has taken effect, and serde cannot decode its response; keep that type within the limits of `Serde`";
+pub(crate) const RESPONSE_LOST: &str = "the command has taken effect, and serde cannot decode its response as it was encoded; \
+    correct the type that the log of the node names";
 
 /// Decodes all of these bytes.
 pub(crate) fn decode_whole<T: DeserializeOwned>(bytes: &[u8]) -> postcard::Result<T> {
@@ -45,12 +53,6 @@ pub(crate) fn decode_whole<T: DeserializeOwned>(bytes: &[u8]) -> postcard::Resul
         (value, []) => Ok(value),
         _ => Err(postcard::Error::DeserializeBadEncoding),
     }
-}
-
-/// The encoding of a value, if serde can decode it as a `T`.
-pub(crate) fn readable<T: DeserializeOwned>(value: &impl Serialize) -> postcard::Result<Vec<u8>> {
-    let bytes = postcard::to_stdvec(value)?;
-    decode_whole::<T>(&bytes).map(|_| bytes)
 }
 
 /// Why a request is refused at which serde has failed.

@@ -1,5 +1,6 @@
 //! What a node needs of a state machine, beside applying commands.
 
+use super::round_trip::Value;
 use super::sealed::Sealed;
 use super::vitals::{StateHash, Vitals};
 use quorate::StateMachine;
@@ -103,6 +104,16 @@ pub trait Service:
     #[doc(hidden)]
     fn is_unreadable(&self, _: Sealed) -> bool {
         false
+    }
+
+    /// Refuses a value of an application that would not decode as itself.
+    #[doc(hidden)]
+    #[inline]
+    fn check_encoding(_: Value<'_, Self>, _: Sealed) -> Result<(), String>
+    where
+        Self: Sized,
+    {
+        Ok(())
     }
 
     /// The command that says for which holder of leases a client speaks, if the state has holders: see

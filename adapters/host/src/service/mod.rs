@@ -16,6 +16,8 @@ pub(crate) mod size;
 pub(crate) mod canonical;
 pub(crate) mod fingerprint;
 mod interface;
+mod outline;
+pub(crate) mod round_trip;
 pub(crate) mod sealed;
 pub(crate) mod vitals;
 

@@ -1,6 +1,7 @@
 //! A node's reply to a query.
 
 use super::Service;
+use super::round_trip::Value;
 use super::vitals::guarded;
 use crate::wire::protocol::ReplyBody;
 
@@ -21,7 +22,13 @@ pub(crate) fn reply_to<S: Service, R>(state: &S, query: &S::Query) -> ReplyBody<
     if state.has_failed() {
         return ReplyBody::NotLeader { leader: None };
     }
-    answer(|| state.answer(query)).map_or_else(ReplyBody::Rejected, ReplyBody::Answer)
+    let answer = answer(|| checked::<S>(state.answer(query))).and_then(|it| it);
+    answer.map_or_else(ReplyBody::Rejected, ReplyBody::Answer)
+}
+
+/// The answer, unless its client would misread it.
+pub(crate) fn checked<S: Service>(answer: S::Answer) -> Result<S::Answer, String> {
+    Value::<S>::Answer(&answer).check().map(|()| answer)
 }
 
 /// A query that panics fails alone, because it cannot have changed the state.

@@ -130,13 +130,13 @@ pub(crate) fn unsendable(error: &frame::Error) -> String {
 const SHORT: usize = 128;
 
 /// Why a leader refuses a command while it can make no snapshot.
-pub(crate) const fn no_snapshot(is_unreadable: bool) -> &'static str {
-    if is_unreadable {
-        "serde cannot decode the group's state, so no snapshot can replace the log; restart the nodes with a program whose state has no \
-         `serde_json::Value`, `flatten`, `untagged` or `skip_serializing_if`"
-    } else {
-        "the group's state is larger than its limit of 256 MiB, or cannot be encoded; remove something from it with a command that the \
-         function `shrinks` names, and try again"
+pub(crate) fn no_snapshot(encoding: Result<(), String>) -> String {
+    match encoding {
+        Err(why) => format!(
+            "no snapshot can replace the group's log, because {why}; then restart the nodes with the corrected program"
+        ),
+        Ok(()) => "the group's state is larger than its limit of 256 MiB, or cannot be encoded; remove something from it with a command \
+                   that the function `shrinks` names, and try again".to_owned(),
     }
 }
 

@@ -7,7 +7,7 @@ use quorate::client::broadcast::{self, Kind};
 use quorate::codec::Codec;
 use quorate::id::ClientId;
 use quorate::lease::holder;
-use quorate_host::__private::{Batch, COMMANDS, time_left};
+use quorate_host::__private::{Batch, COMMANDS, Value, time_left};
 use quorate_host::client::group::{SignedRequest, crowded, unanswered, unlisted};
 use quorate_host::client::session::{Failure, KnownGroup};
 use quorate_host::client::signed::Caller;
@@ -163,6 +163,7 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
     /// # Errors
     /// [`Failure`]. Members of version 0.1.0 do not answer.
     pub async fn read_certified(&self, query: S::Query) -> Result<Certified<S::Answer>, Failure> {
+        Value::<S>::Query(&query).check().map_err(Failure::Refused)?;
         let request = SignedRequest::certified(&query, 0)?;
         self.ask(request).await
     }
@@ -173,6 +174,7 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
     /// # Errors
     /// As [`read_certified`](Self::read_certified).
     pub async fn read_newest(&self, query: S::Query) -> Result<Certified<S::Answer>, Failure> {
+        Value::<S>::Query(&query).check().map_err(Failure::Refused)?;
         let present = self.ask(SignedRequest::query::<Rules<S>>(())?).await?;
         let request = SignedRequest::certified(&query, present.number.saturating_add(1))?;
         self.ask(request).await

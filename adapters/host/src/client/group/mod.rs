@@ -317,11 +317,13 @@ impl Router {
             }
             Guarantee::Linearizable => return Ok(ReadWay::Quorum(query)),
             Guarantee::PossiblyStale => return Ok(ReadWay::Anyway(query)),
-            Guarantee::Signed => SignedRequest::certified(&query, 0)?.and_then(|read| {
-                let now = Clock::default().now().wall.map_or(u64::MAX, |it| it.as_millis());
-                let age = Span::millis(now.saturating_sub(read.at.stamp.millis()));
-                Ok(Read::new(read.answer, Some(age)))
-            }),
+            Guarantee::Signed => {
+                SignedRequest::certified_for::<Hosted<A>>(&query, 0)?.and_then(|read| {
+                    let now = Clock::default().now().wall.map_or(u64::MAX, |it| it.as_millis());
+                    let age = Span::millis(now.saturating_sub(read.at.stamp.millis()));
+                    Ok(Read::new(read.answer, Some(age)))
+                })
+            }
         };
         self.client(0).map(|_| ReadWay::Signed(request))
     }

@@ -7,7 +7,8 @@ use crate::client::signed::fit::MISFIT;
 use crate::group::council::{Answered, Asked, Said};
 use crate::group::hybrid::{Certified, Decided, Epoch};
 use crate::service::Service;
-use crate::service::codec::{readable, unreadable_request};
+use crate::service::codec::{decode_whole, unreadable_request};
+use crate::service::round_trip::Value;
 use crate::signing::MOST_COMMAND;
 use quorate::client::broadcast::{self, Kind};
 use quorate::codec::Codec;
@@ -23,8 +24,13 @@ fn too_large<T>() -> Result<T, Failure> {
 }
 
 /// Members drop a signed request that they cannot decode, so its client would wait in vain.
-fn check<T: Serialize + DeserializeOwned>(request: &T) -> Result<(), Failure> {
-    readable::<T>(request).map(drop).map_err(|it| Failure::Refused(unreadable_request(&it)))
+fn check<S: Service, T: Serialize + DeserializeOwned>(
+    request: &T,
+    value: Value<'_, S>,
+) -> Result<(), Failure> {
+    value.check().map_err(Failure::Refused)?;
+    let decoded = postcard::to_stdvec(request).and_then(|it| decode_whole::<T>(&it));
+    decoded.map(drop).map_err(|it| Failure::Refused(unreadable_request(&it)))
 }
 
 /// A request for a [`Caller`](crate::client::signed::Caller), whose answer is a `T`.
@@ -70,7 +76,7 @@ impl<T: DeserializeOwned + 'static> SignedRequest<T> {
     pub fn critical<S: Service<Command: Codec, Response = T>>(
         command: S::Command,
     ) -> Result<Self, Failure> {
-        check(&command)?;
+        check(&command, Value::<S>::Command(&command))?;
         if S::rules_raised_by(&command).is_some() {
             // Members would drop it, and with it the other commands of its batch.
             return refused(crate::service::rules::NOT_FOR_CLIENTS);
@@ -98,7 +104,7 @@ impl<T: DeserializeOwned + 'static> SignedRequest<T> {
 
     /// A command for a group with PBFT alone.
     pub(super) fn ordered<S: Service<Response = T>>(command: S::Command) -> Result<Self, Failure> {
-        check(&command)?;
+        check(&command, Value::<S>::Command(&command))?;
         Self::new(
             Kind::Command,
             Asked::<_, ()>::Command(command).to_bytes(),
@@ -114,10 +120,11 @@ impl<T: DeserializeOwned + 'static> SignedRequest<T> {
     /// # Errors
     /// [`Failure::Refused`] if it is too large.
     pub fn query<S: Service<Answer = T>>(query: S::Query) -> Result<Self, Failure> {
-        check(&query)?;
+        check(&query, Value::<S>::Query(&query))?;
         Self::new(Kind::Read, Asked::<(), _>::Read(query).to_bytes(), |it| {
             match postcard::from_bytes(&it.answer) {
                 Ok(Said::<(), T>::Read(answer)) => Ok(answer),
+                Ok(Said::Misread(why)) => refused(&why),
                 Ok(Said::Panicked) => {
                     refused("the query has panicked; the members' standard error has the message")
                 }
@@ -135,8 +142,18 @@ impl<T: DeserializeOwned + 'static> SignedRequest<Certified<T>> {
     pub fn certified(query: &impl Serialize, earliest: u32) -> Result<Self, Failure> {
         Self::new(Kind::StaleRead, Certified::<T>::request(query, earliest), |it| {
             let why = "the query has panicked, or the answer is longer than 16 MiB, or of another type; a read without signatures says which";
-            Certified::of(it.at, &it.answer).map_or_else(|| refused(why), Ok)
+            let refusal = || refused(Certified::misreading(&it.answer).unwrap_or(why));
+            Certified::of(it.at, &it.answer).map_or_else(refusal, Ok)
         })
+    }
+
+    /// As [`certified`](Self::certified). It also refuses a query that the members would misread.
+    pub(super) fn certified_for<S: Service>(
+        query: &S::Query,
+        earliest: u32,
+    ) -> Result<Self, Failure> {
+        Value::<S>::Query(query).check().map_err(Failure::Refused)?;
+        Self::certified(query, earliest)
     }
 }
 

@@ -21,6 +21,7 @@ pub use single::{answer_to, request, status_in};
 
 use crate::clock::random;
 use crate::service::Service;
+use crate::service::round_trip::Value;
 use crate::service::size::{CommandLimit, unsendable};
 use crate::wire::diagnostics::IDENTITY;
 use crate::wire::protocol::{self, Ask, ReplyBody};
@@ -203,7 +204,7 @@ impl<S: Service> Asking<S> {
         self.ask_group(now, None, Span::from(self.timeout), work)
     }
 
-    /// Forgets the last request, and takes the timeout of the next. Refuses a command that no node takes, before a session is opened.
+    /// Forgets the last request, and takes the timeout of the next. Refuses what no node takes or reads rightly, before a session is opened.
     fn forget_last(&mut self, next: &WorkOf<S>) -> Result<(), Failure> {
         self.timeout = self.next_timeout.take().unwrap_or(self.usual);
         (self.pace.timeouts, self.pace.end) = (0, Instant::ORIGIN);
@@ -213,7 +214,13 @@ impl<S: Service> Asking<S> {
         if Span::from(self.timeout) == Span::ZERO {
             return Err(Failure::Refused("the timeout is zero; give a longer one".to_owned()));
         }
-        let Work::Command(command) = next else { return Ok(()) };
+        let command = match next {
+            Work::Command(command) => command,
+            Work::Query(query) => {
+                return Value::<S>::Query(query).check().map_err(Failure::Refused);
+            }
+        };
+        Value::<S>::Command(command).check().map_err(Failure::Refused)?;
         CommandLimit::HIGHEST.refuse_command::<S>(command).map(Failure::Refused).map_or(Ok(()), Err)
     }
 

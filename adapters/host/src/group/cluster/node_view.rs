@@ -144,7 +144,13 @@ impl<S: Service, I: Io> NodeView for GroupView<'_, S, I> {
         if state.has_failed() {
             return ReplyBody::NotLeader { leader: None };
         }
-        match queries::answer(|| state.answer(query)) {
+        let checked = || match state.answer(query) {
+            Some(OneOf::Service(it)) => {
+                queries::checked::<S>(it).map(|it| Some(OneOf::Service(it)))
+            }
+            other => Ok(other),
+        };
+        match queries::answer(checked).and_then(|it| it) {
             Ok(answer) => answer.map_or(ReplyBody::Unknown, |it| ReplyBody::Answer(Inner(it))),
             Err(why) => ReplyBody::Rejected(why),
         }

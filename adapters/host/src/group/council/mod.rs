@@ -57,6 +57,7 @@ pub use wire::{Heard, Packet, Payload, Understood, check};
 
 use crate::service::Service;
 use crate::service::canonical::Canonical;
+use crate::service::queries::checked;
 use crate::service::vitals::guarded;
 use quorate::pbft::Output;
 use serde::de::DeserializeOwned;
@@ -112,11 +113,17 @@ pub(crate) enum Said<R, A> {
     Done(R),
     Read(A),
     Panicked,
+    /// Why the client would misread the answer.
+    Misread(String),
 }
 
 impl<R, A> Said<R, Canonical<A>> {
     fn to<S: Service<Response = R, Answer = A>>(state: &S, query: &S::Query) -> Self {
-        guarded(|| Canonical(state.answer(query))).map_or(Self::Panicked, Self::Read)
+        match guarded(|| checked::<S>(state.answer(query))) {
+            Ok(Ok(answer)) => Self::Read(Canonical(answer)),
+            Ok(Err(why)) => Self::Misread(why),
+            Err(_) => Self::Panicked,
+        }
     }
 }
 

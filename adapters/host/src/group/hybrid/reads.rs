@@ -6,6 +6,7 @@
 use crate::group::council::{self, Answered, Asked, Understood};
 use crate::service::Service;
 use crate::service::canonical::Canonical;
+use crate::service::queries::checked;
 use crate::service::vitals::guarded;
 use crate::signing::LogHash;
 use crate::sorted::SortedMap;
@@ -61,6 +62,14 @@ impl Certified<()> {
     #[must_use]
     pub fn request_for_backup(earliest: u32) -> Option<Vec<u8>> {
         Self::request(&(), earliest | FOR_BACKUP)
+    }
+
+    /// Why the members have sent no answer, if the client would have misread it.
+    pub(crate) fn misreading(answer: &[u8]) -> Option<&str> {
+        match postcard::from_bytes::<Answered<(u32, Option<()>, &str), ()>>(answer) {
+            Ok(Answered::Done((_, None, why))) => Some(why),
+            _ => None,
+        }
     }
 }
 
@@ -146,8 +155,10 @@ impl<S: Service<Command: Codec>> Reads<S> {
                 return now < read.until;
             };
             let at = Position { entry: end.entry, stamp: end.stamp };
-            reply(&read.request, at, &|| {
-                encode(epoch, guarded(|| Canonical(state.answer(query))).ok().as_ref())
+            reply(&read.request, at, &|| match guarded(|| checked::<S>(state.answer(query))) {
+                Ok(Ok(answer)) => encode(epoch, Some(&Canonical(answer))),
+                Ok(Err(why)) => encode_misreading(epoch, &why),
+                Err(_) => encode::<()>(epoch, None),
             });
             false
         });
@@ -159,6 +170,11 @@ impl<S: Service<Command: Codec>> Reads<S> {
         self.waiting.values().filter(|it| it.query.is_some()).any(needs_opening)
             && self.wished.replace(epoch) != Some(epoch)
     }
+}
+
+/// The reason follows a missing answer. Earlier clients ignore it.
+fn encode_misreading(epoch: u32, why: &str) -> Vec<u8> {
+    postcard::to_stdvec(&Answered::<_, ()>::Done((epoch, None::<()>, why))).unwrap_or_default()
 }
 
 fn encode<A: Serialize>(epoch: u32, answer: Option<&A>) -> Vec<u8> {

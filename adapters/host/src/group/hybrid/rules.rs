@@ -1,6 +1,7 @@
 //! The charter as the state machine of a council, and what its clients are answered.
 
 use crate::service::Service;
+use crate::service::round_trip::Value;
 use crate::service::sealed::{SEALED, Sealed};
 use crate::signing::LogHash;
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
@@ -233,6 +234,11 @@ impl<S: Service<Command: Codec>> Service for Rules<S> {
 
     fn interface(_: Sealed) -> Option<std::rc::Rc<[u8]>> {
         S::interface(SEALED)
+    }
+
+    fn check_encoding(value: Value<'_, Self>, _: Sealed) -> Result<(), String> {
+        let Value::Command(decree) = value else { return Ok(()) };
+        decree.critical_commands().iter().try_for_each(|it| Value::<S>::Command(it).check())
     }
 
     fn as_ordered(decree: Self::Command, name: Digest, _: Sealed) -> Option<Self::Command> {

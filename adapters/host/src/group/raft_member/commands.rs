@@ -1,6 +1,7 @@
 //! Refuses the commands that must not enter the log, and replies to the others when their entries are applied.
 
 use super::{BodyIn, Caller, Clients, NodeView, RaftMember, RequestIn};
+use crate::service::round_trip::Value;
 use crate::service::sealed::SEALED;
 use crate::service::{Service as _, rules, size};
 use crate::wire::protocol::{Ask, ReplyBody, session_of};
@@ -59,11 +60,15 @@ impl<N: NodeView> RaftMember<N> {
             self.0.too_new(command)
         } else if let Some(body) = self.wants_version(command) {
             body
+        } else if let Some((_, command)) = self.0.service(command)
+            && let Err(why) = Value::<N::Service>::Arrived(command).check()
+        {
+            ReplyBody::Rejected(why)
         } else if replica.is_too_large()
             && let Some((state, command)) = self.0.service(command)
             && size::is_refused_for_size(replica, command, N::Service::shrinks(command))
         {
-            ReplyBody::Rejected(size::no_snapshot(state.is_unreadable(SEALED)).to_owned())
+            ReplyBody::Rejected(size::no_snapshot(Value::State(state).check()))
         } else {
             return false;
         };

@@ -2,14 +2,14 @@
 
 use super::shape::Shape;
 use crate::service::canonical::Canonical;
-use crate::service::codec::readable;
+use crate::service::round_trip;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt;
 
 /// Also says whether the state has taken all bytes.
 type Read<A> = Box<dyn Fn(&[u8]) -> Option<(A, bool)>>;
-type Write<A> = Box<dyn Fn(&A) -> Option<Vec<u8>>>;
+type Write<A, E> = Box<dyn Fn(&A) -> Result<Vec<u8>, E>>;
 
 /// How the state `A` becomes that of an earlier [version](super::Application::version), and back.
 ///
@@ -24,7 +24,9 @@ type Write<A> = Box<dyn Fn(&A) -> Option<Vec<u8>>>;
 /// ```
 pub struct Former<A> {
     pub(super) read: Read<A>,
-    pub(super) write: Write<A>,
+    /// Refuses a state that would not decode as itself.
+    pub(super) write: Write<A, String>,
+    pub(super) write_unchecked: Write<A, postcard::Error>,
     pub(super) shape: fn(usize) -> Shape,
 }
 
@@ -40,7 +42,8 @@ impl<A: 'static> Former<A> {
             read: Box::new(move |bytes| {
                 postcard::take_from_bytes(bytes).ok().map(|(it, rest)| (read(it), rest.is_empty()))
             }),
-            write: Box::new(move |state| readable::<F>(&Canonical(write(state))).ok()),
+            write: Box::new(move |state| round_trip::encode_sorted(&write(state))),
+            write_unchecked: Box::new(move |state| postcard::to_stdvec(&Canonical(write(state)))),
             shape: Shape::of::<F>,
         }
     }
@@ -54,7 +57,7 @@ pub fn read_former<A>(former: &Former<A>, bytes: &[u8]) -> Option<A> {
 
 /// The bytes of a state for the earlier version.
 pub fn write_former<A>(former: &Former<A>, state: &A) -> Option<Vec<u8>> {
-    (former.write)(state)
+    (former.write)(state).ok()
 }
 
 impl<A> fmt::Debug for Former<A> {

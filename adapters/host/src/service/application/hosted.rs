@@ -8,6 +8,7 @@ use super::messages::{Command, Response};
 use super::{Application, Class, forms, mergeable_part};
 use crate::service::Service;
 use crate::service::fingerprint;
+use crate::service::round_trip::{self, Value};
 use crate::service::sealed::Sealed;
 use crate::service::vitals::{Panicked, StateHash, Vitals, guarded};
 use postcard::ser_flavors::Size;
@@ -21,8 +22,8 @@ use quorate::rules::RulesNumber;
 use quorate::{Position, StateMachine};
 use serde::Serialize;
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 /// A node without a quorum takes no change once the fields of its state that [merge](Application::merge) have so many bytes. It writes
 /// all of them for each change.
@@ -59,6 +60,8 @@ pub struct Hosted<A> {
     merged: (u64, Vec<u64>),
     /// Whether serde has failed at the last snapshot, which may be that of a clone. It only chooses the words of a refusal.
     is_unreadable: Arc<AtomicBool>,
+    /// Those words. The state is encoded only once for them.
+    why_unreadable: Arc<OnceLock<String>>,
 }
 
 impl<A> fmt::Debug for Hosted<A> {
@@ -110,6 +113,7 @@ impl<A: Application> Hosted<A> {
             document,
             merged,
             is_unreadable: Arc::default(),
+            why_unreadable: Arc::default(),
         }
     }
 
@@ -121,6 +125,17 @@ impl<A: Application> Hosted<A> {
     /// The [version](Application::version) that the group has.
     pub const fn version(&self) -> u32 {
         self.vitals.version
+    }
+
+    #[cold]
+    fn why_unreadable(&self) -> &str {
+        self.why_unreadable.get_or_init(|| {
+            let why = forms::encode(&self.state, self.vitals.version).err();
+            why.unwrap_or_else(|| {
+                "serde cannot decode the state; correct the type that the log of the node names"
+                    .to_owned()
+            })
+        })
     }
 
     /// Records that the state contains all values of the document.
@@ -183,6 +198,10 @@ impl<A: Application> Hosted<A> {
     fn apply_unguarded(&mut self, at: Position, command: &Command<A>) -> Response<A> {
         let version = self.vitals.version;
         if let Some(own) = command.own().filter(|_| at.is_aside()) {
+            if let Err(why) = command.check_arrived() {
+                round_trip::report("a command is refused", &why);
+                return Response::Unreadable;
+            }
             return self.apply_alone(at, own);
         }
         match command {
@@ -207,7 +226,7 @@ impl<A: Application> Hosted<A> {
                 self.reach(at);
                 (self.rules, self.vitals.version) = (self.rules.max(*rules), version.max(*to));
                 if *to > version
-                    && let Some(stored) = forms::as_stored(&self.state, version)
+                    && let Some(stored) = forms::as_stored(&self.state, version, self.rules)
                 {
                     self.state = stored;
                 }
@@ -404,6 +423,18 @@ impl<A: Application> Service for Hosted<A> {
 
     fn is_unreadable(&self, _: Sealed) -> bool {
         self.is_unreadable.load(Ordering::Relaxed)
+    }
+
+    #[inline]
+    fn check_encoding(value: Value<'_, Self>, sealed: Sealed) -> Result<(), String> {
+        match value {
+            Value::Command(it) => it.own().map_or(Ok(()), |it| round_trip::encode(it).map(drop)),
+            Value::Arrived(it) => it.check_arrived(),
+            Value::Query(it) => round_trip::encode(it).map(drop),
+            Value::Answer(it) => round_trip::encode(it).map(drop),
+            Value::State(it) if it.is_unreadable(sealed) => Err(it.why_unreadable().to_owned()),
+            Value::State(_) => Ok(()),
+        }
     }
 
     fn duplicate(&self) -> Option<Self> {

@@ -5,6 +5,7 @@
 
 use super::{Application, Class, mergeable_part};
 use crate::service::canonical::Canonical;
+use crate::service::round_trip;
 use quorate::Position;
 use quorate::crdt::Actor;
 use quorate::hlc::Stamp;
@@ -20,7 +21,7 @@ const STEPS: u64 = 16;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Law {
-    /// A state that is encoded and decoded has the same encoding.
+    /// A state or a command that is encoded and decoded is the same.
     Encoding,
     /// Merging a state twice has the same effect as merging it once.
     Idempotent,
@@ -48,7 +49,7 @@ impl fmt::Display for Broken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self.law {
             Law::Encoding => {
-                "the state changes when it is encoded and decoded; use `BTreeMap` and `BTreeSet` in the place of collections without an order"
+                "the state or the command changes when it is encoded and decoded; use `BTreeMap` and `BTreeSet` in the place of collections without an order"
             }
             Law::Idempotent => "`merge` is not idempotent: a second merge of the same state changes something",
             Law::Commutative => "`merge` is not commutative: the result depends on which state takes over the other",
@@ -142,7 +143,12 @@ impl<A: Application> Run<A> {
         self.steps.push(format!("{} applies {command:?} at {} ms", NAMES[who], at.stamp.millis()));
         let after = &mut self.states[who];
         after.apply(at, command);
-        let decoded = postcard::to_stdvec(after).and_then(|it| postcard::from_bytes(&it));
+        let bytes = round_trip::encode(command).and_then(|_| round_trip::encode_sorted(after));
+        let bytes = bytes.map_err(|why| {
+            self.steps.push(why);
+            Law::Encoding
+        })?;
+        let decoded = postcard::from_bytes(&bytes);
         same(&decoded.map_err(|_| Law::Encoding)?, after, Law::Encoding)?;
         same(&merged(after.clone(), after), after, Law::Idempotent)?;
         if who > 0 {

@@ -5,10 +5,12 @@
 use super::transcript::Received;
 use super::{Application, MERGEABLE_BYTES};
 use crate::service::canonical::Canonical;
-use crate::service::codec::{RESPONSE_LOST, Serde, encode, readable};
+use crate::service::codec::{RESPONSE_LOST, Serde, encode};
+use crate::service::round_trip;
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::crdt::Delta;
 use quorate::rules::RulesNumber;
+use serde::de::DeserializeOwned;
 use serde::ser::SerializeTuple as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
@@ -39,6 +41,19 @@ impl<A: Application> Command<A> {
         match self {
             Self::Own(own) | Self::Received(own, _) => Some(own),
             Self::Merge(_) | Self::RaiseRules(_) | Self::RaiseVersion(..) => None,
+        }
+    }
+
+    /// Refuses a decoded command that its client may have meant as another one. Only one that encodes to other bytes can be that.
+    #[inline]
+    pub(super) fn check_arrived(&self) -> Result<(), String> {
+        match self {
+            Self::Received(own, bytes)
+                if !postcard::to_stdvec(own).is_ok_and(|it| *it == **bytes) =>
+            {
+                round_trip::encode(own).map(drop)
+            }
+            _ => Ok(()),
         }
     }
 }
@@ -119,11 +134,16 @@ pub enum Response<A: Application> {
     Panicked,
 }
 
-/// Sessions keep responses, so one that cannot be decoded would spoil a snapshot or a database.
+fn is_readable<T: Serialize + DeserializeOwned>(response: &T) -> bool {
+    let report = |why: &String| round_trip::report("the response to a command is lost", why);
+    round_trip::encode_sorted(response).inspect_err(report).is_ok()
+}
+
+/// Sessions keep responses, so one that does not decode as itself would spoil a snapshot or a database.
 impl<A: Application> Serialize for Response<A> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let (index, name) = match self {
-            Self::Own(own) if to.is_human_readable() || readable::<A::Response>(own).is_ok() => {
+            Self::Own(own) if to.is_human_readable() || is_readable(own) => {
                 return to.serialize_newtype_variant("Response", 0, "Own", &Canonical(own));
             }
             Self::Done => (1, "Done"),
@@ -156,7 +176,7 @@ impl<A: Application> Response<A> {
                  try again when the group has one"
             )),
             Self::Unreadable => Err(
-                "serde cannot encode and decode the state after this command; keep its types within the limits of `Serde`".to_owned(),
+                "serde cannot decode this command, or the state after it, as it was encoded; correct the type that the log of the node names".to_owned(),
             ),
         }
     }

@@ -64,9 +64,8 @@ pub enum Class {
 /// A replicated state machine.
 ///
 /// A group begins with the [`Default`]. serde encodes the state and all four types, within the limits of
-/// [`Serde`](super::codec::Serde). All may also have a `HashMap` or a `HashSet`. A node stores no state and no response
-/// that serde cannot decode. A node clones a large state for
-/// each snapshot, and encodes the clone on another thread. A state that is slow, or above 256 MiB, is a
+/// [`Serde`](super::codec::Serde). All may also have a `HashMap` or a `HashSet`. No value is sent or stored
+/// that would not decode as itself. A node clones a large state for each snapshot, and encodes the clone on another thread. A state that is slow, or above 256 MiB, is a
 /// [`Database`](super::database::Database).
 /// Only [`apply`](Self::apply) and [`answer`](Self::answer) are required.
 ///

@@ -15,6 +15,7 @@ pub(crate) mod spool;
 
 use crate::service::application::{Command, Response};
 use crate::service::database::{Commit, Database, Error, OnDisk};
+use crate::service::round_trip;
 use crate::service::vitals::{Panicked, StateHash, Vitals, guarded};
 use crate::sorted::SortedSet;
 use crate::storage::platform::Platform;
@@ -229,11 +230,12 @@ impl<D: Database> Worker<D> {
         self.commit(transaction, changed, is_durable)
     }
 
-    /// As [`Database::due`], if the group has the version of that command.
+    /// As [`Database::due`], if the group has the version of that command, and its members read it rightly.
     pub(crate) fn due(&mut self) -> Result<Option<(Stamp, D::Command)>, Error> {
         let due =
             guarded(|| self.database.due()).map_err(|it| Panicked(self.at.entry.index, it))?;
-        Ok(due?.filter(|it| D::version_needed_by(&it.1) <= self.vitals.version))
+        let due = due?.filter(|it| D::version_needed_by(&it.1) <= self.vitals.version);
+        Ok(due.filter(|it| round_trip::may_be_proposed(&it.1)))
     }
 
     fn stored_version(&self) -> Option<Vec<u8>> {

@@ -72,7 +72,7 @@ impl Mistake {
             }
             Self::Encoding => {
                 "The encoding has no field names. Remove serde's `flatten`, `untagged`, `tag`, `skip_serializing` and \
-                 `skip_serializing_if`."
+                 `skip_serializing_if`, and put each variant with `skip` last."
             }
             Self::Invariant => "Let `apply` refuse such a command, with a response that says so.",
             Self::Panic => {

@@ -4,7 +4,7 @@
 
 use super::upgrade::Upgrade;
 use quorate::Position;
-use quorate_host::__private::Canonical;
+use quorate_host::__private::{Canonical, encode_sorted};
 use quorate_host::service::application::laws::{self, Broken};
 use quorate_host::service::application::{Application, Class};
 use serde::Serialize;
@@ -36,14 +36,6 @@ pub(super) fn decoded<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     postcard::take_from_bytes(bytes).ok().filter(|it| it.1.is_empty()).map(|it| it.0)
 }
 
-/// The bytes of a value that can be decoded again.
-fn encoded<T: Serialize + DeserializeOwned>(value: &T) -> Encoded {
-    let name = std::any::type_name::<T>();
-    let bytes = postcard::to_stdvec(&Canonical(value))
-        .map_err(|it| format!("`{name}` is not encoded: {it}"))?;
-    decoded::<T>(&bytes).map(|_| bytes).ok_or_else(|| format!("`{name}` is not decoded again"))
-}
-
 fn json(value: &impl Serialize) -> String {
     // JSON has no maps whose keys are tuples or structs.
     serde_json::to_string(value)
@@ -71,13 +63,13 @@ impl<A: Application> State for Own<A> {
 
     fn apply(&mut self, former: Option<u32>, at: Position, command: &[u8]) -> Encoded {
         decoded(command).map_or(Ok(Vec::new()), |it| match former {
-            Some(version) => encoded(&self.0.apply_former(version, at, &it)),
-            None => encoded(&self.0.apply(at, &it)),
+            Some(version) => encode_sorted(&self.0.apply_former(version, at, &it)),
+            None => encode_sorted(&self.0.apply(at, &it)),
         })
     }
 
     fn answer(&self, query: &[u8]) -> Encoded {
-        decoded(query).map_or(Ok(Vec::new()), |it| encoded(&self.0.answer(&it)))
+        decoded(query).map_or(Ok(Vec::new()), |it| encode_sorted(&self.0.answer(&it)))
     }
 
     fn merge(&mut self, other: &dyn State) {
@@ -116,8 +108,8 @@ impl Subject {
         let mut sound = |it: Encoded| it.map_err(|why| flaw = Some(why)).ok();
         Self {
             name: std::any::type_name::<A>(),
-            commands: commands.iter().map(encoded).filter_map(&mut sound).collect(),
-            queries: queries.iter().map(encoded).filter_map(&mut sound).collect(),
+            commands: commands.iter().map(encode_sorted).filter_map(&mut sound).collect(),
+            queries: queries.iter().map(encode_sorted).filter_map(&mut sound).collect(),
             flaw,
             invariants: Vec::new(),
             upgrade: None,

@@ -8,6 +8,7 @@ use quorate::client::broadcast::{Answer, Kind};
 use quorate::codec::Codec;
 use quorate::id::{ClientId, GroupId};
 use quorate::state_machine::{Position, StateMachine};
+use quorate_host::__private::Value;
 use quorate_host::client::hybrid_cluster::Client as ClusterClient;
 use quorate_host::client::signed::Caller;
 use quorate_host::config::council::Config;
@@ -28,7 +29,7 @@ pub enum Failure {
     /// Not enough members gave the same answer in time. The request may have taken effect, or may still do
     /// so.
     Unknown,
-    /// The request is too large, or the answer cannot be decoded.
+    /// The request is too large or would be misread, or the answer cannot be decoded.
     Meaningless,
 }
 
@@ -40,7 +41,7 @@ impl fmt::Display for Failure {
             ),
             Self::Meaningless => write!(
                 f,
-                "the request is too large, or the answer cannot be decoded; a signed request may have {} bytes, whatever \
+                "the request is too large, or it or the answer cannot be decoded; a signed request may have {} bytes, whatever \
                  `max_command_bytes` is, and an answer 16 MiB",
                 quorate_host::signing::MOST_COMMAND
             ),
@@ -183,11 +184,12 @@ impl Client {
         &mut self,
         asked: &Asked<S::Command, S::Query>,
     ) -> Result<PositionedAnswer<S>, Failure> {
-        let kind = match asked {
-            Asked::Command(_) => Kind::Command,
-            Asked::Read(_) => Kind::Read,
-            Asked::StaleRead(_) => Kind::StaleRead,
+        let (kind, value) = match asked {
+            Asked::Command(it) => (Kind::Command, Value::<S>::Command(it)),
+            Asked::Read(it) => (Kind::Read, Value::Query(it)),
+            Asked::StaleRead(it) => (Kind::StaleRead, Value::Query(it)),
         };
+        check(value)?;
         let Answer { at, answer } = self.send::<S>(kind, asked.to_bytes())?;
         Ok((at, Answered::from_bytes(&answer).ok_or(Failure::Meaningless)?))
     }
@@ -246,6 +248,7 @@ impl Client {
         query: &S::Query,
         earliest: u32,
     ) -> Result<Certified<S::Answer>, Failure> {
+        check(Value::<S>::Query(query))?;
         let asked = Certified::<S::Answer>::request(query, earliest);
         let Answer { at, answer } = self.send::<Rules<S>>(Kind::StaleRead, asked)?;
         Certified::of(at, &answer).ok_or(Failure::Meaningless)
@@ -264,4 +267,12 @@ impl Client {
         };
         ended.ok_or(Failure::Unknown)
     }
+}
+
+/// Refuses a request that the members would misread. A [`Failure`] has no text, so the log says why.
+fn check<S: Service>(value: Value<'_, S>) -> Result<(), Failure> {
+    value.check().map_err(|why| {
+        quorate_host::logging::tell(format_args!("a request is refused, because {why}"));
+        Failure::Meaningless
+    })
 }

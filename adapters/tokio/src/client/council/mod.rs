@@ -30,7 +30,7 @@ pub(crate) mod sender;
 use crate::task::boxed;
 use quorate::client::broadcast::Kind;
 use quorate::state_machine::Position;
-use quorate_host::__private::{CallerExt, time_left};
+use quorate_host::__private::{CallerExt, Value, time_left};
 use quorate_host::client::group::unlisted;
 use quorate_host::client::identities;
 use quorate_host::client::links::SHARERS;
@@ -202,14 +202,15 @@ impl<S: Service> Client<S> {
         &self,
         asked: &Asked<S::Command, S::Query>,
     ) -> Result<(Position, Answered<S::Response, S::Answer>), NoAnswer> {
-        let kind = match asked {
-            Asked::Command(_) => Kind::Command,
-            Asked::Read(_) => Kind::Read,
-            Asked::StaleRead(_) => Kind::StaleRead,
+        let (kind, checked) = match asked {
+            Asked::Command(it) => (Kind::Command, Value::<S>::Command(it).check()),
+            Asked::Read(it) => (Kind::Read, Value::<S>::Query(it).check()),
+            Asked::StaleRead(it) => (Kind::StaleRead, Value::<S>::Query(it).check()),
         };
         if let (Kind::Command, Some(why)) = (kind, &self.forbidden) {
             return Err(NoAnswer::Forbidden(why.clone()));
         }
+        checked.map_err(NoAnswer::Forbidden)?;
         let asked = asked.to_bytes().ok_or(NoAnswer::TooLong)?;
         let answer = self.send(kind, asked, self.within, None).await?;
         let answered = Answered::from_bytes(&answer.answer).ok_or(NoAnswer::Unreadable)?;

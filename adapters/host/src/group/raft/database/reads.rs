@@ -2,7 +2,8 @@
 
 use super::{Done, Orders};
 use crate::logging::Level;
-use crate::service::database::{Database, Error};
+use crate::service::application::Hosted;
+use crate::service::database::{Database, Error, OnDisk};
 use crate::service::queries;
 use crate::sorted::SortedSet;
 use crate::wire::protocol::ReplyBody;
@@ -19,7 +20,7 @@ const QUIET: Span = Span::secs(10);
 
 /// A connection, and the number of a request on it.
 type From = (u64, u64);
-/// The outer error says that the query has panicked.
+/// The outer error says that the query has panicked, or that its client would misread the answer.
 pub(super) type Answers<D> = Vec<(From, Result<Result<<D as Database>::Answer, Error>, String>)>;
 
 pub(super) struct Reads<D: Database> {
@@ -83,9 +84,7 @@ impl<D: Database> Reads<D> {
             self.asked.extend(some.iter().map(|it| it.1));
             orders.run(move || {
                 Done::Answered(
-                    some.into_iter()
-                        .map(|it| (it.1, queries::answer(|| D::answer(&view, &it.2))))
-                        .collect(),
+                    some.into_iter().map(|it| (it.1, answer::<D>(&view, &it.2))).collect(),
                 )
             });
         }
@@ -110,4 +109,15 @@ impl<D: Database> Reads<D> {
             orders.reply(from, answer.map_or_else(ReplyBody::Busy, ReplyBody::Answer));
         }
     }
+}
+
+fn answer<D: Database>(
+    view: &D::View,
+    query: &D::Query,
+) -> Result<Result<D::Answer, Error>, String> {
+    let checked = || match D::answer(view, query) {
+        Ok(answer) => queries::checked::<Hosted<OnDisk<D>>>(answer).map(Ok),
+        Err(failure) => Ok(Err(failure)),
+    };
+    queries::answer(checked)?
 }

@@ -5,6 +5,7 @@
 
 mod probe;
 mod program;
+mod reading;
 mod samples;
 #[cfg(test)]
 mod tests;

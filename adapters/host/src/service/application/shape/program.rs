@@ -11,7 +11,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 /// How many parts of a type a data folder keeps, and how many a client is told.
-const STORED: usize = 1 << 14;
+pub(super) const STORED: usize = 1 << 14;
 const TOLD: usize = 256;
 /// Of how many versions a data folder keeps the shape of the state.
 const VERSIONS: usize = 64;
