@@ -157,7 +157,7 @@ pub enum Event {
         limit: u32,
     },
     /// The state is larger than its limit, or cannot be encoded. Unless the replica has a reserve, the log is not compacted meanwhile.
-    /// A board also reports a merge that it holds back because the state would be.
+    /// A member also reports a merge that it holds back because the state would be.
     StateTooLarge {
         /// The [limit](crate::limits::Limits::snapshot).
         limit: u32,
@@ -170,6 +170,9 @@ pub enum Event {
         /// The last entry of this member's state.
         at: Index,
     },
+    /// This member has changes that were taken without a quorum, and the group's document or its snapshot has no room for them. They stay
+    /// in this member's files, and are merged once clients have removed enough.
+    MergeWaits,
 }
 
 impl Event {
@@ -205,6 +208,7 @@ impl Event {
             Self::StateTooLarge { .. } => 26,
             Self::StateFits => 27,
             Self::StatesDiffer { .. } => 28,
+            Self::MergeWaits => 29,
         }
     }
 }
