@@ -116,6 +116,10 @@ pub mod __private {
         pub use crate::member::sandbox::*;
     }
 
+    pub mod merging {
+        pub use crate::group::degraded::hosting::*;
+    }
+
     pub mod node {
         pub use crate::node::timeout::set_election_timeout;
     }

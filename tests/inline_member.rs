@@ -169,10 +169,8 @@ mod without_an_allocator {
         add(group, Request::Normal);
         cut_off(group, 4);
         group.run(Span::secs(4));
-        let config = group.config.clone();
         for side in 1..=4 {
-            group.config = config.clone().with_contacts([Group::node(side)]);
-            group.users[1] = group.new_user(1).unwrap();
+            ask_only(group, side);
             taken.extend((0..40).map(|nth| name(side, nth)).filter(|&name| {
                 let write = Command::Write { name, text: quorate::data::Text::new("x").unwrap() };
                 group.ask(1, &Request::Anyway(write)) == Ok(Outcome::Unmerged(Response::Done))
@@ -208,6 +206,76 @@ mod without_an_allocator {
     #[test]
     fn a_merge_beyond_the_document_does_not_wear_out_the_flash() {
         on_a_large_stack(|| merge_four_full_sides(2));
+    }
+
+    /// Lets one client ask only this member.
+    fn ask_only(group: &mut Group, side: u64) {
+        let config = group.config.clone();
+        group.config = config.clone().with_contacts([Group::node(side)]);
+        group.users[1] = group.new_user(1).unwrap();
+        group.config = config;
+    }
+
+    /// A counter has a value for each member and for the log, so these counters would have more values than a document can hold.
+    #[test]
+    fn each_addition_that_a_member_has_confirmed_is_merged() {
+        on_a_large_stack(|| {
+            let names = (0..=quorate::limits::VALUES / 5).map(|it| Name::new(&format!("{it}")));
+            let names = Vec::from_iter(names.map(Result::unwrap));
+            let add = |name: &Name| Request::Anyway(Command::Add { name: *name, amount: 1 });
+            let group = &mut founded();
+            for name in &names {
+                assert_eq!(group.ask(0, &add(name)), Ok(Outcome::Done(Response::Count(1))));
+            }
+            group.run(Span::secs(1));
+            cut_off(group, 4);
+            group.run(Span::secs(4));
+            let mut confirmed = names.len() as i64;
+            for side in 1..=4 {
+                ask_only(group, side);
+                for name in &names {
+                    let outcome = group.ask(1, &add(name));
+                    confirmed += i64::from(outcome == Ok(Outcome::Unmerged(Response::Count(2))));
+                }
+                let again = group.ask(1, &add(&names[0]));
+                assert_eq!(again, Ok(Outcome::Unmerged(Response::Count(3))), "it needs no room");
+                confirmed += 1;
+            }
+            cut_off(group, 0);
+            let sum = |it: &Group| -> i64 {
+                names.iter().map(|name| member(it, 0).state().count(*name)).sum()
+            };
+            group.run_until(Span::secs(20), |it| sum(it) == confirmed);
+            assert_eq!(sum(group), confirmed);
+        });
+    }
+
+    /// Members fill their documents alone. Afterwards clients fill the group's, and leave sessions and removals in the state.
+    #[test]
+    fn parts_that_wait_leave_room_for_later_commands() {
+        on_a_large_stack(|| {
+            let write = |side: u64, nth: u64| {
+                let name = Name::new(&format!("{side}{nth:030}")).unwrap();
+                Command::Write { name, text: quorate::data::Text::new("x").unwrap() }
+            };
+            let limits = Limits { members: 5, snapshot: 2_400, ..BOARD };
+            let state = Data::with_rules(RulesNumber::NEWEST);
+            let group = &mut Group::new(&Group::config(4).with_limits(limits), state, 1).unwrap();
+            add(group, Request::Normal);
+            cut_off(group, 4);
+            group.run(Span::secs(4));
+            for side in 1..=4 {
+                ask_only(group, side);
+                (0..20).for_each(|nth| _ = group.ask(1, &Request::Anyway(write(side, nth))));
+            }
+            cut_off(group, 0);
+            group.run(Span::secs(15));
+            for nth in 0..120 {
+                group.users[0] = group.new_user(0).unwrap();
+                let outcome = group.ask(0, &Request::Normal(write(9, nth % 20)));
+                assert!(matches!(outcome, Ok(Outcome::Done(_))), "{nth}: {outcome:?}");
+            }
+        });
     }
 
     /// The runs of `quorate sim run --machine member`.

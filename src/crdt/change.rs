@@ -73,6 +73,9 @@ impl<K: Ord + Clone, T: Clone> Document<K, T> {
         grows: Option<bool>,
     ) -> Result<Delta<K, T>, Error> {
         let mut delta = self.change(dot, removed)?;
+        if self.restraint.forbids(dot.actor, &value, &delta.removals) {
+            return Err(Error::Full);
+        }
         let (is_added, has_all_bytes) = (delta.removed() == 0, self.bytes() >= self.limit());
         if is_added && !self.resets.is_empty() && self.is_new {
             delta = self.change(dot, self.spent(dot.actor).take(PART))?;

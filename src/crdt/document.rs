@@ -3,7 +3,7 @@
 use super::dot::Key;
 use super::history::History;
 use super::stage::Stage;
-use super::{Actor, Dot, Progress, Value, VersionVector};
+use super::{Actor, Dot, Progress, Restraint, Value, VersionVector};
 use crate::bounded::{List, Tree};
 use crate::codec::{Codec, Count, NoRoom, Sink};
 use crate::hlc::Stamp;
@@ -23,7 +23,7 @@ pub struct Document<K, T> {
     pub(super) places: Tree<Key, K, HELD>,
     pub(super) history: History,
     pub(super) seen: VersionVector,
-    /// Before rules 3: how far the last whole document was received.
+    /// Before rules 3: how far the last whole document was received. In a member's copy also its [note](super::note).
     pub(super) received: Option<Progress>,
     /// The parts of a transfer that has not ended. No reader sees them.
     pub(super) stage: Option<Stage<K, T>>,
@@ -41,6 +41,8 @@ pub struct Document<K, T> {
     pub(super) reset_bytes: usize,
     /// Whether it has rules 3.
     pub(super) is_new: bool,
+    /// Only while a member applies a command to its copy.
+    pub(super) restraint: Restraint,
 }
 
 impl<K: Ord, T> Document<K, T> {
@@ -68,6 +70,7 @@ impl<K: Ord, T> Document<K, T> {
             resets: Tree::new(),
             reset_bytes: 0,
             is_new: rules.number() >= RulesNumber::THIRD.number(),
+            restraint: Restraint::None,
         }
     }
 

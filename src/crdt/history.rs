@@ -41,6 +41,15 @@ impl History {
         }
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.records.len()
+    }
+
+    /// How many more records it keeps before it forgets one.
+    pub(super) fn room(&self) -> usize {
+        self.most.saturating_sub(self.records.len())
+    }
+
     /// Each change with a value that it has removed.
     pub(super) fn all(&self) -> impl Iterator<Item = (Dot, Dot)> {
         self.records.iter().map(|((by, removed), ())| (Dot::of(*by), *removed))

@@ -52,6 +52,10 @@ impl Wanted {
         self
     }
 
+    pub(crate) fn is_for_log(&self) -> bool {
+        self.seen.of(Actor::LOG) == Dot::LATEST
+    }
+
     /// The same, without changes of this actor.
     #[must_use]
     pub fn except(mut self, actor: Actor) -> Self {
@@ -118,13 +122,16 @@ impl<K: Ord, T> Document<K, T> {
         self.stage.is_some()
     }
 
+    /// A number that changes when changes of members take effect.
+    pub(crate) fn merged(&self) -> u64 {
+        let mut members = self.seen.iter().filter(|it| it.0 != Actor::LOG);
+        digest(|to| members.try_for_each(|it| it.encode(to)))
+    }
+
     /// A number that changes when a part with changes of members is joined.
     pub(crate) fn progress(&self) -> u64 {
-        digest(|to| {
-            let mut members = self.seen.iter().filter(|it| it.0 != Actor::LOG);
-            members.try_for_each(|it| it.encode(to))?;
-            (self.received, Cursor::name(self.stage.as_ref().map(|it| &it.cursor))).encode(to)
-        })
+        let cursor = Cursor::name(self.stage.as_ref().map(|it| &it.cursor));
+        digest(|to| (self.merged(), self.received, cursor).encode(to))
     }
 }
 

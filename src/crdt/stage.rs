@@ -12,6 +12,7 @@ use super::compact::Dots;
 use super::document::length;
 use super::dot::{Key, RETIRED};
 use super::join::MOST_BYTES;
+use super::room::weigh;
 use super::transfer::{Cursor, Link};
 use super::{Actor, Delta, Document, Dot, Error, Value, VersionVector, Wanted};
 use crate::bounded::{List, Tree};
@@ -37,6 +38,12 @@ impl<K: Codec + Clone, T: Codec + Clone> Stage<K, T> {
     const fn new(cursor: Cursor) -> Self {
         let forgotten = VersionVector::new();
         Self { cursor, values: Tree::new(), bytes: 0, removals: List::new(), forgotten }
+    }
+
+    /// The [weight](Delta::weight) of its values and removals.
+    pub(super) fn weight(&self) -> usize {
+        let names = if self.cursor.whole.is_some() { self.values.len() } else { 0 };
+        weigh(self.bytes, self.removals.len(), names)
     }
 
     /// Whether a part comes after those that are here. No change is in two parts, so none removes more than one part can name.

@@ -11,7 +11,8 @@
 //! **Rules**
 //!
 //! 1. A change is on the disk before its client is answered, and before another member receives it.
-//! 2. A member refuses further changes after [`Config::longest`], or once they take [`Config::bytes`]. A restart begins both anew.
+//! 2. A member refuses further changes after [`Config::longest`], or once they take [`Config::bytes`]. A restart renews neither while the
+//!    member has a copy: `spent`.
 //! 3. The copy contains everything that the replica has applied, so a read never goes back: `Degraded::settle`.
 //! 4. The copy is dropped only when the replica has applied all of its changes, and no other member has said lately that it has
 //!    more.
@@ -21,6 +22,10 @@
 //!    was committed before. It needs no copy and no disk for those of other members: `merger`.
 //! 8. A member with a quorum takes over another one's changes that have waited for [`Config::after`], and passes them on to the leader.
 //! 9. Before the copy learns that an actor has retired, the host keeps that actor's changes that the log may lack: `keep_retiring`.
+//! 10. A copy refuses a value with which its merge would not fit, as far as the member knows the log. Where all members can add a value at the
+//!     same place, each gets an equal part of the values that the log's document has room for.
+//! 11. Changes for which the log has no room stay with their member, which says so once. The leader checks each part again: `room`. It pauses
+//!     between merges that have no effect: `attempts`.
 //!
 //! A client that repeats a request at the same member gets the same answer. If it repeats the request at another member, or after
 //! the member has restarted, the command can take effect twice.
@@ -34,15 +39,20 @@
 //! | After a restart call [`Degraded::restarted`], and [`Degraded::restored`] if there are records. | New changes delete earlier ones. |
 //! | Give each incarnation of a member its own [actor](crate::crdt::Actor). | The same. |
 //! | Submit each [`Output::Merge`] to the log. | Changes never reach the group's state. |
+//! | Give a snapshot room for the changes of all members: only a `Member` and a server measure it for rules 10 and 11. | A merge can stop the group. |
 //! | Store the document of [`Output::Keep`]. | Changes of replaced members are lost. |
 //!
 //! A [`Member`](crate::member::Member) keeps these duties itself. Its host authenticates peers, syncs before it confirms, and supplies clocks and randomness.
 
+mod attempts;
 mod copy;
+pub(crate) mod hosting;
 mod interface;
 mod merger;
 #[cfg(feature = "alloc")]
 mod owned;
+mod room;
+mod spent;
 
 pub use interface::{Config, Happened, Input, Output, Present};
 #[cfg(feature = "alloc")]
@@ -51,8 +61,8 @@ pub use owned::OwnedInput;
 use super::Mergeable;
 use crate::bounded::{List, Map, apart};
 use crate::codec::{Codec, decode_all};
-use crate::crdt::{Actor, Document, Part};
-use crate::event::Event;
+use crate::crdt::{Actor, Document, Part, Restraint};
+use crate::event::{Event, Ignored};
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Index, Slot};
 use crate::limits::{DOCUMENT, MOST, PART};
@@ -60,7 +70,9 @@ use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::reconcile::{self, Exchange, Message};
 use crate::time::{Instant, Now, Span};
 use copy::Copied;
+use hosting::Beside;
 use merger::Merger;
+use room::Gauge;
 
 /// How long a member waits before it looks again for what deleted counters have left.
 const BETWEEN_SWEEPS: Span = Span::secs(10);
@@ -100,6 +112,7 @@ pub struct Degraded<S: Mergeable> {
     held: Held,
     leads: bool,
     merger: Merger,
+    gauge: Gauge,
     /// Since when other members say that they have changes which the log lacks, and when one said it last.
     unmerged: Option<(Instant, Instant)>,
     sweeps_at: Instant,
@@ -130,6 +143,7 @@ impl<S: Mergeable> Degraded<S> {
             held: Map::new(),
             leads: false,
             merger: Merger::new(config.exchange),
+            gauge: Gauge::new(config.exchange.interval),
             unmerged: None,
             sweeps_at: Instant::ORIGIN,
             answers: Map::new(),
@@ -139,7 +153,9 @@ impl<S: Mergeable> Degraded<S> {
         }
     }
 
-    /// Takes over the records on the disk after a restart: the document, with all changes joined that were stored after it.
+    /// Takes over the records on the disk after a restart: the document, with all changes joined that were stored after it. They also
+    /// say how much of [`Config::longest`] and [`Config::bytes`] is used. Version 0.1.2 has not stored that, so its
+    /// records count as if nothing were.
     #[must_use]
     pub fn restored(mut self, state: &S, mut document: Document<S::Place, S::Data>) -> Self {
         self.restore(state, &mut document);
@@ -198,12 +214,7 @@ impl<S: Mergeable> Degraded<S> {
     /// Whether this member has been degraded for [`Config::longest`], and so takes no more changes.
     #[must_use]
     pub fn is_overdue(&self, now: Instant) -> bool {
-        self.lost_at.is_some_and(|at| now >= at.after(self.config.after).after(self.config.longest))
-    }
-
-    /// Counts at least so many bytes as taken. For a host that knows the lengths of commands better than their weights say.
-    pub(crate) fn count_at_least(&mut self, bytes: usize) {
-        self.copy.iter_mut().for_each(|it| it.bytes = it.bytes.max(bytes));
+        self.when_spent(self.config.longest).is_some_and(|at| now >= at)
     }
 
     /// How many bytes of changes this member has taken that the log lacks.
@@ -220,25 +231,10 @@ impl<S: Mergeable> Machine for Degraded<S> {
     fn step<X: Outbox<Self::Output> + ?Sized>(
         &mut self,
         now: Now,
-        Input { present, happened }: Input<'_, S>,
+        input: Input<'_, S>,
         out: &mut X,
     ) -> Result<(), Refused> {
-        check_outbox(out, self.max_outputs())?;
-        let present = present.at(now.mono);
-        self.follow_quorum(now.mono, &present);
-        match happened {
-            Happened::Nothing => {}
-            Happened::Write { client, sequence, command } => {
-                self.write(now, &present, (client, sequence), command, out)?;
-            }
-            Happened::Message { from, message } => {
-                self.receive(now.mono, &present, from, message, out);
-            }
-            Happened::Stored(number) => self.stored = self.stored.max(number),
-        }
-        self.sweep(now.mono, &present, out);
-        self.settle(now.mono, &present, out);
-        Ok(())
+        self.step_beside(now, input, &Beside::default(), out)
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -246,7 +242,7 @@ impl<S: Mergeable> Machine for Degraded<S> {
         let copied = if self.leads { self.merger.deadline() } else { copied };
         let lost_at = self.lost_at.filter(|_| !self.is_lost);
         let next = lost_at.map(|at| at.after(self.config.after)).or(self.leader_expires_at);
-        copied.into_iter().chain(next).min()
+        copied.into_iter().chain(next).chain(self.next_note()).min()
     }
 
     fn max_outputs(&self) -> usize {
@@ -255,6 +251,32 @@ impl<S: Mergeable> Machine for Degraded<S> {
 }
 
 impl<S: Mergeable> Degraded<S> {
+    /// A step, with what else the host knows.
+    pub(crate) fn step_beside<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(
+        &mut self,
+        now: Now,
+        Input { present, happened }: Input<'_, S>,
+        beside: &Beside<'_>,
+        out: &mut X,
+    ) -> Result<(), Refused> {
+        check_outbox(out, self.max_outputs())?;
+        let present = present.at(now.mono);
+        self.follow_quorum(now.mono, &present);
+        match happened {
+            Happened::Nothing => {}
+            Happened::Write { client, sequence, command } => {
+                self.write(now, &present, beside, (client, sequence), command, out)?;
+            }
+            Happened::Message { from, message } => {
+                self.receive(now.mono, &present, beside, from, message, out);
+            }
+            Happened::Stored(number) => self.stored = self.stored.max(number),
+        }
+        self.sweep(now.mono, &present, out);
+        self.settle(now.mono, &present, beside, out);
+        Ok(())
+    }
+
     /// Records whether the group has a quorum.
     fn follow_quorum(&mut self, now: Instant, present: &Present<'_, S>) {
         self.leader_expires_at = present.leader_expires_at;
@@ -268,6 +290,9 @@ impl<S: Mergeable> Degraded<S> {
         let is_current = self.copy.is_some() || present.applied >= self.applies_from;
         self.is_lost = self.lost_at.is_some_and(|at| now >= at.after(self.config.after));
         self.is_on = self.is_lost && is_current;
+        if self.is_lost {
+            self.merger.excuse_attempts();
+        }
     }
 
     /// Applies a client's command without a quorum.
@@ -276,6 +301,7 @@ impl<S: Mergeable> Degraded<S> {
         &mut self,
         now: Now,
         present: &Present<'_, S>,
+        beside: &Beside<'_>,
         (client, sequence): (ClientId, u64),
         command: &S::Command,
         out: &mut X,
@@ -299,6 +325,8 @@ impl<S: Mergeable> Degraded<S> {
         if self.is_overdue(now.mono) || self.diverged() >= self.config.bytes {
             return Err(Refused::Diverged);
         }
+        let weight = usize::try_from(S::weight(command)).unwrap_or(usize::MAX).max(beside.weight);
+        let restraint = self.restraint(now.mono, present, beside, weight);
         let me = self.me;
         let copy = self.begin(present, out);
         let (document, wall) =
@@ -307,9 +335,13 @@ impl<S: Mergeable> Degraded<S> {
         let dot = document.next(me, wall.unwrap_or(Stamp::ZERO));
         // The dot is ahead of this clock if an earlier change came from a clock that was.
         let stamp = wall.filter(|_| document.has_third_rules()).unwrap_or(dot.stamp);
+        copy.state.document_mut().restrain(restraint);
         let response = copy.state.apply_for(client, me.position(stamp), command);
-        copy.bytes =
-            copy.bytes.saturating_add(usize::try_from(S::weight(command)).unwrap_or(usize::MAX));
+        copy.state.document_mut().restrain(Restraint::None);
+        copy.bytes = copy.bytes.saturating_add(weight);
+        if copy.has_news() {
+            self.note(now.mono, out);
+        }
         self.record(out);
         if self.answers.is_full() && self.answers.get(&client).is_none() {
             let oldest = self.answers.iter().min_by_key(|(_, it)| it.record).map(|it| *it.0);
@@ -330,6 +362,7 @@ impl<S: Mergeable> Degraded<S> {
         &mut self,
         now: Instant,
         present: &Present<'_, S>,
+        beside: &Beside<'_>,
         from: Slot,
         message: &Message<S::Place, S::Data>,
         out: &mut X,
@@ -337,7 +370,8 @@ impl<S: Mergeable> Degraded<S> {
         let log = present.state.document();
         match message {
             Message::Part(part) if present.leads => {
-                return self.merger.take(now, log, from, part, out);
+                let room = || self.gauge.room(now, present, beside);
+                return self.merger.take(now, log, from, part, room, out);
             }
             Message::Part(_) => {}
             Message::Ask { wanted, .. } if present.leads => {
@@ -355,8 +389,16 @@ impl<S: Mergeable> Degraded<S> {
                 }
             }
         }
+        let is_for_log = matches!(message, Message::Ask { wanted, .. } if wanted.is_for_log());
+        if is_for_log && self.holds_back(now, present, beside, out) {
+            return;
+        }
         let Some(copy) = &mut self.copy else { return };
         if let Message::Part(part) = message {
+            let room = self.gauge.room(now, present, beside);
+            if !room.lets_join(copy.state.document(), log, &part.delta) {
+                return out.event(Event::Ignored { from, why: Ignored::NoRoom });
+            }
             part.delta.owed().into_iter().for_each(|owed| copy.keep_retiring(owed, out));
         }
         self.exchange.set_peers(present.others);
@@ -410,12 +452,39 @@ impl<S: Mergeable> Degraded<S> {
         }
     }
 
+    /// Lets the leader ask for the next part, and gives it one of its own copy.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    fn merge<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(
+        &mut self,
+        now: Instant,
+        present: &Present<'_, S>,
+        beside: &Beside<'_>,
+        out: &mut X,
+    ) {
+        if beside.is_submitting {
+            return self.merger.wait(now);
+        }
+        let log = present.state.document();
+        let own = self.copy.as_ref().filter(|_| self.stored >= self.written);
+        let own = own.map(|it| it.state.document());
+        let Some(wanted) = self.merger.settle(now, log, (present.me, own), out) else { return };
+        if self.stored < self.written || self.holds_back(now, present, beside, out) {
+            return;
+        }
+        let bytes = self.config.exchange.bytes;
+        if let Some(part) = &self.document().and_then(|it| it.missing(&wanted, bytes)) {
+            let room = || self.gauge.room(now, present, beside);
+            self.merger.take(now, log, present.me, part, room, out);
+        }
+    }
+
     /// Brings the copy up to date, and outputs what follows from that.
     #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn settle<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(
         &mut self,
         now: Instant,
         present: &Present<'_, S>,
+        beside: &Beside<'_>,
         out: &mut X,
     ) {
         let log = present.state.document();
@@ -443,11 +512,13 @@ impl<S: Mergeable> Degraded<S> {
                 out.push(Output::Forget);
             }
         }
+        if self.next_note().is_some_and(|at| at <= now) {
+            self.note(now, out);
+        }
         if present.leads {
-            let own = self.copy.as_ref().filter(|_| self.stored >= self.written);
-            self.merger.settle(now, log, (present.me, own.map(|it| it.state.document())), out);
+            self.merge(now, present, beside, out);
         } else if self.leads {
-            self.merger = Merger::new(self.config.exchange); // What it has submitted may be lost.
+            self.merger.resign();
         }
         self.leads = present.leads;
         let durable = |held: &Held| held.iter().find(|it| it.1.0 <= self.stored).map(|it| *it.0);

@@ -144,8 +144,8 @@ impl Config {
         self
     }
 
-    /// When a [`Merging`](super::Merging) member takes changes without a quorum, and how many. By default it begins after 2 s, or after four
-    /// election timeouts if that is longer, and takes changes for 30 s and up to 1 MiB. The interval of the exchange is at least
+    /// When a [`Merging`](super::Merging) member takes changes without a quorum, and how many. With the default `after` of 2 s it waits at
+    /// least four election timeouts. By default it takes changes for 30 s and up to 1 MiB. The interval of the exchange is at least
     /// two fifths of the election timeout.
     #[must_use]
     pub const fn with_degraded(mut self, degraded: group::degraded::Config) -> Self {

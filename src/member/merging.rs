@@ -1,38 +1,37 @@
 //! A member that goes on without a quorum: [`Degraded`] with its records, its clients and its merges.
 
+mod pieces;
 #[cfg(feature = "__simulator")]
 pub(super) mod view;
 
 use super::config::require;
 use super::encoded::{Command, Encoded, LongBytes};
-use super::frames::{Checksum, Encoding, Fragment};
+use super::frames::{Encoding, Fragment};
 use super::journal::Written;
 use super::mode::{Context, Drive, ForMerging, MERGES, Own, Run, capacities};
 use super::records::{Kind, Records};
 use super::requests::{Caller, Reply};
-use super::{ConfigError, Member, Mode, Output, RecoverError, State, Status, Stop};
+use super::{ConfigError, Member, Mode, Output, RecoverError, Status, Stop};
 use crate::bounded::{List, Map, apart};
-use crate::codec::{Codec, Malformed, decode_all, digest};
+use crate::codec::{Codec, Malformed, decode_all};
 use crate::crdt::{Actor, Document};
 use crate::event::Event;
+use crate::group::degraded::hosting::{Beside, Session, paced};
 use crate::group::degraded::{self, Happened, Present};
 use crate::group::{Degraded, Mergeable};
 use crate::id::{ClientId, EntryId, NodeId, Slot};
-use crate::limits::{
-    ACTORS, COMMAND, DOCUMENT, IS_INLINE, MOST, NAME, PART, TEXT, VALUES, inline, larger,
-};
+use crate::limits::{ACTORS, COMMAND, DOCUMENT, MOST, NAME, PART, TEXT, VALUES, inline, larger};
 use crate::machine::{Machine, Outbox, Refused};
-use crate::replica::{self, Replica, Request};
+use crate::replica::{self, Replica};
 use crate::rules::agreement::HeldBy;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now};
+use pieces::Pieces;
 
 /// The bytes of a part: what its actors have seen, its removals, and values of five commands.
 const PART_BYTES: usize = 64 + 60 * ACTORS + 34 * PART + 5 * COMMAND;
 /// The bytes of a snapshot with nothing but short responses and a full document.
 const SNAPSHOT_BYTES: usize = 128 + 40 * MOST.sessions + DOCUMENT / 2 * 3;
-/// More parts than a merge has.
-const ROUND: usize = 3 * VALUES / PART + DOCUMENT / COMMAND / 2;
 
 type DocumentOf<S> = Document<<S as Mergeable>::Place, <S as Mergeable>::Data>;
 type OutputOf<S> = degraded::Output<<S as Mergeable>::Place, <S as Mergeable>::Data>;
@@ -61,8 +60,7 @@ pub struct Merging<M: Mode<State: Mergeable>> {
     /// The client of each change that waits for the disk.
     callers: Map<ClientId, Caller, { MOST.sessions }>,
     kept: Kept,
-    /// The number of the last piece of a merge.
-    sequence: u64,
+    session: Session,
 }
 
 /// What the outputs of [`Degraded`] leave behind.
@@ -71,52 +69,10 @@ struct Kept {
     merged_at: EntryId,
     orphans: List<u8, { inline(larger(2 * DOCUMENT, MOST.snapshot)) }>,
     answered: List<ClientId, { MOST.sessions }>,
-    /// The merge to submit with its digest, and how many of its bytes are submitted once its session is.
-    merge: Option<(LongBytes, u64, Option<usize>)>,
-    attempts: Attempts,
-}
-
-/// The parts that a leader has had since the log's document last merged something or changed its size. The log refuses a merge that does
-/// not fit only at its end, so repeating it without pauses would wear out the flash of all boards.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-struct Attempts {
-    document: u64,
-    parts: u16,
-}
-
-impl Attempts {
-    /// Counts a part, and says whether to submit it. One that is left out comes again after a timeout, so the pauses double.
-    fn admit<K: Ord, T>(&mut self, log: &Document<K, T>) -> bool {
-        let mut sum = Checksum::NEW;
-        let mut merged = log.seen().iter().filter(|it| it.0 != Actor::LOG);
-        let _ = merged.try_for_each(|it| it.1.encode(&mut sum));
-        let document = sum.0 ^ log.bytes() as u64;
-        let parts = if document == self.document { self.parts.wrapping_add(1) } else { 0 };
-        *self = Self { document, parts };
-        (usize::from(parts) / ROUND).saturating_add(1).is_power_of_two()
-    }
+    merge: Option<Pieces>,
 }
 
 impl Kept {
-    /// Whether a part of so many bytes may enter the log of a board. It is in each snapshot until its merge ends, and the log is too
-    /// short to get there without one. Clients may fill the document meanwhile.
-    #[inline(never)]
-    fn admits<S: State + Mergeable>(
-        &mut self,
-        replica: &Replica<Encoded<S>>,
-        bytes: usize,
-        cx: &mut Context<'_>,
-    ) -> bool {
-        let (log, replaced) = (replica.state().inner.document(), replica.state().pieces.len());
-        let needed = bytes.saturating_add(log.limit().saturating_sub(log.bytes()));
-        let fits = replica.room_in_snapshot() >= Some(needed.saturating_sub(replaced));
-        if !fits {
-            let limit = replica.raft().config().limits.snapshot.try_into().unwrap_or(u32::MAX);
-            cx.event(Event::StateTooLarge { limit });
-        }
-        fits && self.attempts.admit(log)
-    }
-
     #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn orphan(&mut self, values: usize, document: &impl Codec, cx: &mut Context<'_>) {
         self.orphans.clear();
@@ -162,13 +118,7 @@ fn check_capacities(members: usize, document: usize, snapshot: usize) -> Result<
 }
 
 fn config(own: &Own) -> degraded::Config {
-    let usual = degraded::Config::new();
-    let mut config = own.config.degraded.unwrap_or(degraded::Config {
-        after: usual.after.max(own.config.timeout.times(4)),
-        ..usual
-    });
-    // More questions would fill the queue of a slow member, and a merge would be given up before it is committed.
-    config.exchange.interval = config.exchange.interval.max(own.config.timeout.times(2).divided(5));
+    let mut config = paced(own.config.degraded.unwrap_or_default(), own.config.timeout);
     config.exchange.bytes =
         config.exchange.bytes.min(own.config.longest_command().saturating_mul(4));
     config
@@ -199,10 +149,12 @@ impl<M: Mode<State: Mergeable>> Merging<M> {
         Ok(())
     }
 
+    /// `weight` is the length of a client's command.
     #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn step(
         &mut self,
         happened: Happened<'_, M::State>,
+        weight: usize,
         cx: &mut Context<'_>,
     ) -> Result<(), Refused> {
         let (Self { inner, degraded: Some(degraded), kept, callers, .. }, now) = (self, cx.now)
@@ -210,9 +162,16 @@ impl<M: Mode<State: Mergeable>> Merging<M> {
             return Err(Refused::NeedsQuorum);
         };
         let present = Present::of(inner.replica()).with_state(&inner.replica().state().inner);
-        degraded.step(
+        let beside = Beside {
+            replica: Some(inner.replica()),
+            weight,
+            pieces: inner.replica().state().pieces.len(),
+            is_submitting: kept.merge.is_some(),
+        };
+        degraded.step_beside(
             now,
             degraded::Input { present, happened },
+            &beside,
             &mut Performer { inner, kept, cx },
         )?;
         while let Some(client) = kept.answered.pop() {
@@ -225,32 +184,9 @@ impl<M: Mode<State: Mergeable>> Merging<M> {
 
     /// Submits the pieces of a merge, as far as there is room. [`Degraded`] repeats a merge that does not arrive.
     fn submit_merge(&mut self, cx: &mut Context<'_>) {
-        // Sessions with higher numbers belong to critical commands.
-        let client = ClientId::new(cx.own.run.number >> 2);
-        while self.inner.room() > 0
-            && let Some((whole, of, done)) = &mut self.kept.merge
-        {
-            let end = done.map_or(0, |it| {
-                it.saturating_add(cx.own.config.longest_command()).min(whole.len())
-            });
-            let is_last = done.is_some() && end == whole.len();
-            let piece = |at: usize| {
-                Some(Command::Piece {
-                    of: *of,
-                    offset: at.try_into().ok()?,
-                    is_last,
-                    bytes: List::copy_of(whole.get(at..end)?)?,
-                })
-            };
-            self.sequence = self.sequence.saturating_add(1);
-            let request = done.and_then(piece).map_or(Request::Open { client }, |command| {
-                Request::Command { client, sequence: self.sequence, command }
-            });
-            match self.inner.feed(replica::Input::Submit { requests: &[request] }, cx) {
-                Ok(()) if !is_last => *done = Some(end),
-                Err(Refused::Full(_)) => return,
-                _ => self.kept.merge = None,
-            }
+        let Self { inner, kept, session, .. } = self;
+        if kept.merge.as_mut().is_some_and(|it| !it.submit(inner, session, cx)) {
+            kept.merge = None;
         }
     }
 }
@@ -284,7 +220,7 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
             recalls_at: None,
             callers: Map::new(),
             kept: Kept::default(),
-            sequence: 0,
+            session: Session::new(own.run.number),
             inner: M::assemble(own, seed, state),
         }
     }
@@ -319,7 +255,7 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
     fn synced(&mut self, written: &Written, cx: &mut Context<'_>) {
         self.inner.synced(written, cx);
         if let Some(number) = written.change {
-            let _ = self.step(Happened::Stored(number), cx);
+            let _ = self.step(Happened::Stored(number), 0, cx);
         }
     }
 
@@ -332,7 +268,7 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
         if let Some((from, bytes)) = self.inner.hear(from, message, cx)? {
             apart(|| {
                 decode_all(bytes)
-                    .map(|ref message| _ = self.step(Happened::Message { from, message }, cx))
+                    .map(|ref message| _ = self.step(Happened::Message { from, message }, 0, cx))
             })?;
         }
         Ok(None)
@@ -353,12 +289,8 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
         let is_known = self.degraded.as_ref().is_some_and(|it| it.has_answered(client, sequence));
         let may = is_known || (!is_repeated && self.is_degraded());
         let earlier = may.then(|| self.callers.insert(client, from).ok()).flatten();
-        let before = self.degraded.as_ref().map_or(0, Degraded::diverged);
-        if earlier.is_some() && self.step(Happened::Write { client, sequence, command }, cx).is_ok()
-        {
-            if let Some(degraded) = self.degraded.as_mut().filter(|_| !is_known) {
-                degraded.count_at_least(before.saturating_add(bytes.len()));
-            }
+        let write = Happened::Write { client, sequence, command };
+        if earlier.is_some() && self.step(write, bytes.len(), cx).is_ok() {
             return;
         }
         self.callers.remove(&client);
@@ -384,10 +316,11 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
         {
             self.inner.recall_commit(self.applied, cx);
         }
-        if self.is_degraded() {
-            self.kept.attempts.parts = 0;
+        let Self { inner, kept, session, .. } = self;
+        if kept.merge.as_mut().is_some_and(|it| !it.follow(inner.replica(), session)) {
+            kept.merge = None;
         }
-        let _ = self.step(Happened::Nothing, cx);
+        let _ = self.step(Happened::Nothing, 0, cx);
         self.submit_merge(cx);
         let log = self.inner.replica().state().inner.document().seen();
         if matches!(self.inner.status(), Status::Left | Status::Stopped(_))
@@ -507,16 +440,9 @@ impl<M: Mode<State: Mergeable>> Outbox<OutputOf<M::State>> for Performer<'_, '_,
             }
             degraded::Output::Merge(part) => apart(|| {
                 let (command, mut whole) = (M::State::merge(part), LongBytes::new());
-                let of = command.encode(&mut whole).ok().map(|()| digest(&whole));
-                if IS_INLINE && !kept.admits(inner.replica(), whole.len(), cx) {
-                    return;
+                if command.encode(&mut whole).is_ok() {
+                    kept.merge = Some(Pieces::new(whole, inner.replica()));
                 }
-                // A long merge that is repeated goes on where it is.
-                kept.merge = kept
-                    .merge
-                    .take()
-                    .filter(|it| Some(it.1) == of)
-                    .or(of.map(|of| (whole, of, None)));
             }),
         }
     }

@@ -15,7 +15,7 @@ const NEAR_THE_LIMIT: u64 = 2 * LIGHT;
 
 impl<S: StateMachine> Replica<S> {
     #[cfg(not(feature = "alloc"))]
-    const fn state_limit(&self) -> usize {
+    pub(crate) const fn state_limit(&self) -> usize {
         self.raft.config().limits.snapshot
     }
 
@@ -29,6 +29,11 @@ impl<S: StateMachine> Replica<S> {
         let of_state = self.stored_snapshot.as_ref().map_or(0, |it| it.snapshot().size);
         let room = (self.state_limit() as u64).saturating_sub(of_state.into());
         LIGHT.max(of_entries.max(of_state.into()).min((room / 2).max(NEAR_THE_LIMIT)))
+    }
+
+    /// What the entries of the log weigh.
+    pub(crate) fn log_bytes(&self) -> u64 {
+        self.window.bytes()
     }
 
     /// Whether the log has one part in `parts` of those bytes.

@@ -1,11 +1,13 @@
 //! The copy of the state in which a member holds changes that the log lacks, and its records on the disk.
 
+use super::hosting::Obstacle;
+use super::spent::Spent;
 use super::{Degraded, Output, Present};
-use crate::crdt::{Delta, Document, Part, VersionVector};
+use crate::crdt::{Delta, Document, Error, Part, VersionVector};
 use crate::id::Index;
 use crate::machine::Outbox;
 use crate::mergeable::Mergeable;
-use crate::time::Instant;
+use crate::time::{Instant, Span};
 
 /// A copy of the state, with changes that the log lacks.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -15,6 +17,13 @@ pub(super) struct Copied<S> {
     pub(super) applied: Index,
     /// How many bytes the changes have.
     pub(super) bytes: usize,
+    /// For how long the member was degraded with this copy before its start, and what the records say now.
+    pub(super) earlier: Span,
+    pub(super) noted: Spent,
+    /// Whether one document cannot hold both these changes and the log's.
+    pub(super) overfills_log: bool,
+    /// Why the leader has not got the changes when it last asked.
+    pub(super) obstacle: Option<Obstacle>,
     /// Until when to keep it, because another member has said that it has more.
     pub(super) kept_until: Instant,
     /// What the records on the disk contain, and whether the first has rules 3. Only such a one says that it is a copy.
@@ -32,8 +41,25 @@ impl<S: Mergeable> Copied<S> {
         document.copy_of(log);
         let none = VersionVector::new();
         let safe = recorded.safe_part(&none, log.seen(), &none);
-        let (applied, kept_until) = (Index::ZERO, Instant::ORIGIN);
-        Self { state, applied, bytes: 0, kept_until, recorded, is_recorded_as_copy, safe }
+        let noted = Spent::in_note(document.note());
+        Self {
+            state,
+            applied: Index::ZERO,
+            bytes: noted.bytes,
+            earlier: noted.time,
+            noted,
+            overfills_log: false,
+            obstacle: None,
+            kept_until: Instant::ORIGIN,
+            recorded,
+            is_recorded_as_copy,
+            safe,
+        }
+    }
+
+    /// Whether the records lack a change.
+    pub(super) fn has_news(&self) -> bool {
+        self.recorded != *self.state.document().seen()
     }
 
     /// Takes over what the log has.
@@ -46,7 +72,7 @@ impl<S: Mergeable> Copied<S> {
         let document = self.state.document_mut();
         document.copy_of(log);
         // If the document is full, the copy lacks what came last.
-        let _ = document.catch_up(log);
+        self.overfills_log = document.catch_up(log) == Err(Error::Full);
         self.safe = document.seen().safe_part(&self.safe, log.seen(), &VersionVector::new());
     }
 
@@ -76,6 +102,7 @@ impl<S: Mergeable> Degraded<S> {
         self.copy.get_or_insert_with(|| {
             let mut state = present.state.clone();
             state.document_mut().copy_of(present.state.document());
+            state.document_mut().set_note(Spent::NOTHING.note());
             *written = written.saturating_add(1);
             out.push(Output::StoreAll { number: *written, document: state.document().clone() });
             Copied { applied, ..Copied::new(state, present.state.document()) }
@@ -84,11 +111,8 @@ impl<S: Mergeable> Degraded<S> {
 
     /// Outputs a record of the copy, with everything that the records before it lack.
     pub(super) fn record<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(&mut self, out: &mut X) {
-        let Some(copy) = &mut self.copy else { return };
+        let Some(copy) = self.copy.as_mut().filter(|it| it.has_news()) else { return };
         let (document, seen) = (copy.state.document(), copy.state.document().seen().clone());
-        if copy.recorded == seen {
-            return;
-        }
         self.written = self.written.saturating_add(1);
         let number = self.written;
         let recorded = core::mem::replace(&mut copy.recorded, seen);

@@ -5,8 +5,10 @@
 //! continues where this one was.
 
 use super::Output;
+use super::attempts::Attempts;
+use super::room::Room;
 use crate::bounded::Map;
-use crate::crdt::{self, Document, Dot, Progress};
+use crate::crdt::{self, Document, Dot, Progress, Wanted};
 use crate::id::Slot;
 use crate::limits::MOST;
 use crate::machine::Outbox;
@@ -43,11 +45,30 @@ pub(super) struct Merger {
     turn: Option<Turn>,
     /// The member that had the last turn.
     last: Option<Slot>,
+    /// They outlast a term, because a long merge ends epochs.
+    attempts: Attempts,
 }
 
 impl Merger {
     pub(super) const fn new(config: Config) -> Self {
-        Self { config, offers: Map::new(), turn: None, last: None }
+        Self { config, offers: Map::new(), turn: None, last: None, attempts: Attempts::NONE }
+    }
+
+    /// This member leads no more. What it has submitted may be lost.
+    pub(super) fn resign(&mut self) {
+        *self = Self { attempts: self.attempts, ..Self::new(self.config) };
+    }
+
+    /// The group has no quorum, which explains why merges have had no effect.
+    pub(super) const fn excuse_attempts(&mut self) {
+        self.attempts = Attempts::NONE;
+    }
+
+    /// The host is still submitting the last part, which may take any time.
+    pub(super) fn wait(&mut self, now: Instant) {
+        if let Some(turn) = &mut self.turn {
+            turn.ends_at = now.after(self.config.patience());
+        }
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
@@ -66,13 +87,14 @@ impl Merger {
         }
     }
 
-    /// Submits a part, if it is the one that was asked for.
+    /// Submits a part, if it is the one that was asked for and the log has room for it.
     pub(super) fn take<K: Part, T: Part, X: Outbox<Output<K, T>> + ?Sized>(
         &mut self,
         now: Instant,
         log: &Document<K, T>,
         from: Slot,
         part: &crdt::Part<K, T>,
+        room: impl FnOnce() -> Room,
         out: &mut X,
     ) {
         let Some(turn) = self.turn.as_mut().filter(|it| it.from == from) else { return };
@@ -82,36 +104,40 @@ impl Merger {
         (turn.all_after, turn.has_more) = (part.next, !part.is_last);
         if log.has_received(part) {
             turn.step = Step::AskAt(now);
-        } else {
-            turn.step = Step::Submitted(log.progress());
+            return;
+        }
+        // A part that is left out ends the turn as one does that is lost.
+        turn.step = Step::Submitted(log.progress());
+        let room = room();
+        if !room.takes(log, &part.delta) {
+            out.event(room.lack());
+        } else if self.attempts.admit(now, self.config.patience(), log, &part.delta) {
             turn.ends_at = now.after(self.config.patience());
             out.push(Output::Merge(part.delta.clone()));
         }
     }
 
-    /// Asks for the next part. `own` is this member's copy, if it is durable.
+    /// Asks for the next part. `own` is this member's copy, if it is durable. Returns the question if it goes to this member.
     pub(super) fn settle<K: Part, T: Part, X: Outbox<Output<K, T>> + ?Sized>(
         &mut self,
         now: Instant,
         log: &Document<K, T>,
         (me, own): (Slot, Option<&Document<K, T>>),
         out: &mut X,
-    ) {
+    ) -> Option<Wanted> {
         self.offer(me, own.and_then(|it| it.seen().unmerged(log.seen())));
         self.choose_turn(now, log);
-        let Some(turn) = &mut self.turn else { return };
-        if !matches!(turn.step, Step::AskAt(at) if at <= now) {
-            return;
-        }
+        let is_due = |turn: &&mut Turn| matches!(turn.step, Step::AskAt(at) if at <= now);
+        let turn = self.turn.as_mut().filter(is_due)?;
         turn.step = Step::AskAt(now.after(self.config.interval));
         let mut wanted = log.wanted().for_log();
         wanted.all_after = turn.all_after;
-        if turn.from != me {
-            let message = Message::Ask { wanted, digest: log.digest() };
-            out.push(Output::Send { to: turn.from, message });
-        } else if let Some(part) = own.and_then(|it| it.missing(&wanted, self.config.bytes)) {
-            self.take(now, log, me, &part, out);
+        if turn.from == me {
+            return Some(wanted);
         }
+        let message = Message::Ask { wanted, digest: log.digest() };
+        out.push(Output::Send { to: turn.from, message });
+        None
     }
 
     /// Goes on with the present member while it has more and answers. Otherwise takes the next one.

@@ -81,6 +81,13 @@ impl Default for Shop {
 }
 
 impl Shop {
+    /// A shop whose document has this limit.
+    pub(super) fn with_limit(bytes: usize) -> Self {
+        let mut shop = Self::default();
+        assert!(shop.likes.set_limit(bytes));
+        shop
+    }
+
     pub(super) fn figures(&self) -> [u64; 3] {
         [self.stock, self.owner, self.likes.len() as u64]
     }

@@ -1,6 +1,7 @@
 //! A document at its limits: bytes, actors and timestamps.
 
 use super::world::{ALONE, World, add, delete, encode, name, write};
+use quorate::Refused;
 use quorate::codec::decode_all;
 use quorate::crdt::{Actor, Document, Error, Wanted};
 use quorate::data::{Command, Response};
@@ -165,6 +166,37 @@ fn a_restarted_member_whose_records_were_merged_takes_changes() {
     assert_eq!(world.write_alone(&add("visits", 1)), Ok(Response::Count(2)));
     world.merge();
     assert_eq!(world.log.count(name("visits")), 2);
+}
+
+#[test]
+fn a_leader_pauses_ever_longer_between_merges_that_have_no_effect() {
+    let mut world = World::new();
+    world.split();
+    world.write_alone(&add("visits", 1)).unwrap();
+    world.refuses_merges = true;
+    world.heal();
+    world.run(60_000);
+    assert!((5..10).contains(&world.merges), "{}", world.merges);
+    world.refuses_merges = false;
+    world.run(20_000);
+    assert_eq!(world.log.count(name("visits")), 1);
+}
+
+#[test]
+fn the_records_say_how_long_a_member_has_taken_changes() {
+    for rules in [RulesNumber::FIRST, RulesNumber::NEWEST] {
+        for restart in [World::restart_alone, World::restart_from_records] {
+            let mut world = World::with_rules(rules);
+            world.split();
+            for count in 1..=2 {
+                assert_eq!(world.write_alone(&add("visits", 1)), Ok(Response::Count(count)));
+                world.run(15_000);
+                restart(&mut world);
+                world.run(2_100);
+            }
+            assert_eq!(world.write_alone(&add("visits", 1)), Err(Refused::Diverged));
+        }
+    }
 }
 
 /// Each incarnation leaves a share of a counter and an element. One replica follows every change, and one comes at the end.

@@ -70,6 +70,8 @@ pub(super) struct World {
     /// Whether the member reaches the follower while it is cut off.
     pub(super) reaches_follower: bool,
     pub(super) has_full_disk: [bool; 3],
+    /// Whether merge commands have no effect.
+    pub(super) refuses_merges: bool,
     /// What members have kept apart: how many values, and the state with them.
     pub(super) kept: Vec<(usize, Data)>,
 }
@@ -100,6 +102,7 @@ impl World {
             merges_until_split: None,
             reaches_follower: false,
             has_full_disk: [false; 3],
+            refuses_merges: false,
             kept: Vec::new(),
         }
     }
@@ -225,7 +228,9 @@ impl World {
     fn submit(&mut self, merge: &Command) {
         assert!(Some(Data::rules_needed_by(merge)) <= self.log.rules_number());
         (self.merges, self.bytes) = (self.merges + 1, self.bytes + encode(merge).len());
-        self.commit(merge);
+        if !self.refuses_merges {
+            self.commit(merge);
+        }
         self.merges_until_split = self.merges_until_split.map(|it| it - 1);
         if self.merges_until_split.take_if(|it| *it == 0).is_some() {
             self.cut_off = Some((self.log.clone(), self.applied));

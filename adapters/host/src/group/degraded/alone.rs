@@ -2,6 +2,7 @@
 
 use super::{Merging, Seen};
 use crate::group::raft::driver::Errand;
+use crate::logging::{Level, Line};
 use crate::service::Service;
 use crate::service::application::MERGEABLE_BYTES;
 use crate::sorted::SortedMap;
@@ -9,6 +10,7 @@ use crate::storage::divergence::Divergence;
 use crate::storage::unmerged::Changes;
 use crate::wire::degraded::{accepts, answered};
 use crate::wire::protocol::{Ask, ReplyBody, Request};
+use quorate::__private::merging::{self, Obstacle, Session};
 use quorate::__private::wiring::lacks_leader;
 use quorate::codec::{Codec, decode_all};
 use quorate::crdt::Actor;
@@ -50,14 +52,13 @@ pub(crate) struct Merger<S: Service + Mergeable> {
     /// The connection and the number of the last change that each client waits for.
     waiting: SortedMap<ClientId, (u64, u64)>,
     errands: Vec<Errand<S>>,
-    /// The session with which this node submits what was changed without a quorum.
-    client: ClientId,
-    sequence: u64,
+    session: Session,
     config: Config,
     /// Whether the node has had no entry, and has taken no change, since its start.
     is_blank: bool,
     /// What the log has said last.
     phase: Phase,
+    obstacle: Option<Obstacle>,
     /// The number of the last record that the disk was given.
     written: u64,
     /// Up to which entry the log may contain changes of this node, while the records have neither a document nor that entry.
@@ -92,13 +93,12 @@ impl<S: Service + Mergeable> Merger<S> {
             disk,
             waiting: SortedMap::new(),
             errands: Vec::new(),
-            // Sessions with higher numbers belong to critical commands.
-            client: ClientId::new(rng.draw() >> 2),
+            session: Session::new(rng.draw()),
             rng,
-            sequence: 0,
             config,
             is_blank: last == Index::ZERO,
             phase: Phase::Normal,
+            obstacle: None,
             written: 0,
             unrecorded,
             repair_at: Instant::ORIGIN,
@@ -120,7 +120,8 @@ impl<S: Service + Mergeable> Merger<S> {
                 (Degraded::new(self.config, actor_of(raft, self.rng.draw())), false);
         }
         let mut out = Vec::new();
-        self.degraded.step(now, Input { present: replica.present, happened }, &mut out)?;
+        let input = Input { present: replica.present, happened };
+        merging::step(&mut self.degraded, now, input, replica.measured, &mut out)?;
         if out.is_empty() {
             return Ok(());
         }
@@ -153,12 +154,8 @@ impl<S: Service + Mergeable> Merger<S> {
                     self.errands.push(Errand::Send { to, bytes: bytes_of(&message) });
                 }
                 Output::Merge(part) => {
-                    self.sequence = self.sequence.saturating_add(1);
-                    let (client, sequence) = (self.client, self.sequence);
-                    let command = S::merge(part);
-                    let open = replica::Request::Open { client };
-                    let merge = replica::Request::Command { client, sequence, command };
-                    self.errands.push(Errand::Submit(vec![open, merge]));
+                    let requests = vec![self.session.open(), self.session.request(S::merge(part))];
+                    self.errands.push(Errand::Submit(requests));
                 }
                 _ => {}
             }
@@ -219,6 +216,22 @@ impl<S: Service + Mergeable> Merger<S> {
         if std::mem::replace(&mut self.phase, phase) != phase {
             self.errands.push(Errand::Log(line.to_owned()));
         }
+    }
+
+    /// Logs when the node begins to keep its changes from the leader.
+    fn follow_obstacle(&mut self) {
+        let obstacle = merging::obstacle(&self.degraded);
+        let is_new = std::mem::replace(&mut self.obstacle, obstacle) != obstacle;
+        let why = match obstacle.filter(|_| is_new) {
+            Some(Obstacle::Document) => "its data would be more than one document can hold",
+            Some(Obstacle::Snapshot) => "its state would come too near to its limit",
+            None => return,
+        };
+        let text = format!(
+            "the group cannot merge the changes that this node has from a time without a quorum, because {why}; they stay in this \
+             node's data folder, and are merged once you have removed enough from the group"
+        );
+        self.errands.push(Errand::Line(Line::new(Level::Warn, text)));
     }
 
     /// What the node does without a quorum, in one line for operators.
@@ -422,6 +435,7 @@ impl<S: Service + Mergeable> Merging<S> for Merger<S> {
             self.repair(replica, now.mono);
         }
         self.follow_phase(now.mono);
+        self.follow_obstacle();
         std::mem::take(&mut self.errands)
     }
 }

@@ -4,7 +4,8 @@
 //! state is. Changes that a node has taken without a quorum are in the subfolder `aside` of its data folder, until the log of
 //! the group contains them.
 //!
-//! - A limit refuses a change before it is acknowledged. A merge is taken beyond the limit.
+//! - A limit refuses a change before it is acknowledged. A merge is taken beyond the limit of the document, but not beyond that of the
+//!   state: such changes stay on their node, which logs that.
 //! - A restarted member does not know which entries of its log are committed. Hosts save the last applied entry as a hint, and return to
 //!   it if they find no quorum. The member takes changes only from a state with all its earlier ones. So when its records are removed,
 //!   the host stores the entry that it has applied.
@@ -24,6 +25,7 @@ use crate::service::sealed::{SEALED, Sealed};
 use crate::storage::divergence::Divergence;
 use crate::wire::diagnostics;
 use crate::wire::protocol::{ReplyBody, Request};
+use quorate::__private::merging::Measured;
 use quorate::group::degraded::Present;
 use quorate::id::{ClientId, EntryId, Index, Slot};
 use quorate::raft::Raft;
@@ -38,6 +40,7 @@ pub(crate) struct Seen<'a, S> {
     pub(crate) raft: &'a Raft,
     pub(crate) applied: EntryId,
     pub(crate) present: Present<'a, S>,
+    measured: &'a dyn Measured,
 }
 
 impl<S> Clone for Seen<'_, S> {
@@ -51,7 +54,7 @@ impl<S> Copy for Seen<'_, S> {}
 impl<'a, S> Seen<'a, S> {
     pub(crate) fn of<T: quorate::StateMachine>(replica: &'a Replica<T>, state: &'a S) -> Self {
         let present = Present::of(replica).with_state(state);
-        Self { raft: replica.raft(), applied: replica.applied().entry, present }
+        Self { raft: replica.raft(), applied: replica.applied().entry, present, measured: replica }
     }
 }
 

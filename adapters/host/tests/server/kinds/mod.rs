@@ -2,6 +2,7 @@
 
 mod behaviours;
 mod client;
+mod divergence;
 
 use quorate_kit::Kind;
 
