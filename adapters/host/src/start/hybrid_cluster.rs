@@ -32,6 +32,7 @@ use crate::storage::records::Outbox;
 use crate::storage::shared_log::{SharedLog, options};
 use crate::storage::store::{self, OpenError};
 use crate::wire::protocol::LogWrite;
+use quorate::__private::merging::paced;
 use quorate::StateMachine as _;
 use quorate::codec::Codec;
 use quorate::group::{Group, degraded};
@@ -43,7 +44,7 @@ use quorate::raft::Write;
 use quorate::replica::Replica;
 use quorate::rng::Rng;
 use quorate::rules::RulesNumber;
-use quorate::time::Now;
+use quorate::time::{Now, Span};
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 
@@ -90,6 +91,10 @@ pub(super) fn directory_in(records: &Records) -> Result<Directory, OpenError> {
         || Ok(Directory::default()),
         |it| Directory::from_copy(it).ok_or(OpenError::Record),
     )
+}
+
+pub(crate) fn election_timeout(config: &Config) -> Span {
+    Span::millis(config.directory.node.group.heartbeat_timeout_ms.unwrap_or(crate::config::LAN_MS))
 }
 
 pub(crate) fn open<P: Platform>(
@@ -146,7 +151,7 @@ pub(crate) fn open<P: Platform>(
             ..LIMITS
         }),
         policy: settings.rules,
-        degraded: settings.degraded,
+        degraded: paced(settings.degraded, election_timeout(config)),
         boot: contents.boot << 32,
         rng: Rng::new(platform.random()),
         clock: CouncilClock::new(),

@@ -20,6 +20,7 @@ use crate::storage::divergence::{self, OpenError, Outcome};
 use crate::storage::shared_log::Task;
 use crate::wire::degraded::{accepts, age_in, answered};
 use crate::wire::protocol::{Ask, ReplyBody};
+use quorate::__private::merging::paced;
 use quorate::group::degraded::Config;
 use quorate::id::{GroupId, Index, NodeId};
 use quorate::node::{Input, Node};
@@ -134,6 +135,7 @@ impl<S: Service> Driver<S> {
         longest: Option<Span>,
         records: Records,
     ) -> Result<(), OpenError> {
+        self.alone.config = paced(self.alone.config, self.settings.election_timeout);
         self.alone.config.longest = longest.unwrap_or(self.alone.config.longest);
         for (key @ (group, since), records) in records.into_iter().filter(|it| it.0.0 != NODES) {
             let is_open = self.groups.get(&group).is_some_and(|it| it.since == since);

@@ -39,6 +39,7 @@ use crate::storage::platform::{Os, Platform};
 use crate::storage::records::Outbox;
 use crate::storage::store::OpenError;
 use crate::tls::Identity;
+use quorate::__private::merging::paced;
 use quorate::codec::Codec;
 use quorate::group::{Mergeable, degraded};
 use quorate::id::GroupId;
@@ -223,6 +224,7 @@ impl<S: Service, P: Platform> Builder<S, P> {
             let (store, tasks, document) =
                 divergence::open(platform, data).map_err(OpenError::Aside)?;
             disks.add_divergence(store);
+            let config = paced(config, replica.raft().config().election_timeout);
             Ok(Box::new(Merger::new(replica.into(), config, (tasks, document), platform.random())))
         };
         self.choices.merge = Some((single, || Box::new(DocumentMerges)));

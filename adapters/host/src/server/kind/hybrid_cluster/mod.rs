@@ -44,6 +44,7 @@ use crate::service::sealed::SEALED;
 use crate::signing::Speaker;
 use crate::signing::words::Names;
 use crate::start::hybrid_cluster::Own;
+use crate::start::hybrid_cluster::election_timeout;
 use crate::storage::asides::Records;
 use crate::wire::diagnostics::LIVES;
 use crate::wire::frame;
@@ -56,7 +57,7 @@ use quorate::codec::Codec;
 use quorate::id::{GroupId, Members};
 use quorate::pbft::statement::CLIENT;
 use quorate::raft::Raft;
-use quorate::time::{Instant, Span};
+use quorate::time::Instant;
 use replica::Replica;
 use round_trips::PROBED;
 use std::sync::Arc;
@@ -91,10 +92,6 @@ pub(in crate::server) struct HybridClusterNode {
     must_stop: bool,
     /// What clients are told about the service of all groups but the directory.
     interface: Vec<u8>,
-}
-
-fn election_timeout(config: &Config) -> Span {
-    Span::millis(config.directory.node.group.heartbeat_timeout_ms.unwrap_or(crate::config::LAN_MS))
 }
 
 impl HybridClusterNode {
