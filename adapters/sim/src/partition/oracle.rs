@@ -7,7 +7,7 @@
 //! | P3 | every state, of the log or of a member's copy, shows what the [model](super::model) makes of the changes that it has seen |
 //! | P4 | a member never goes back to an older state, and without a quorum it shows all changes that it has answered without one |
 //! | P5 | after the faults, all changes are merged, with bounded time and traffic and while others go on writing; then no more messages are sent |
-//! | P6 | a member takes changes only without a quorum, for a limited time and up to a limited size, and no command that needs a quorum |
+//! | P6 | a member takes changes only without a quorum, for a limited time and up to a limited size that no restart renews, and no command that needs a quorum |
 //! | P7 | a change is refused only if it makes a full document larger, or a counter overflow; a refusal changes nothing |
 
 use super::coverage::{Limit, Marks};
@@ -75,6 +75,19 @@ struct Watched {
     shown: VersionVector,
     no_quorum_since: Option<u64>,
     taken: usize,
+    /// What it had used with each of its changes that the log may lack. So many of them are from before its start.
+    used: Vec<Used>,
+    restored: usize,
+    /// What it had used with the last command that it has applied.
+    last: Option<Used>,
+}
+
+/// For how many microseconds a member has taken changes up to one of them, and how many bytes.
+#[derive(Clone, Copy, Debug)]
+struct Used {
+    dot: Option<Dot>,
+    time: u64,
+    bytes: usize,
 }
 
 #[derive(Debug)]
@@ -141,6 +154,10 @@ impl Oracle {
             return ensure(false, "P1", what);
         };
         self.changes.entry(dot.actor).or_default().push(dot);
+        if let Taker::Alone { at, .. } = by {
+            let watched = self.watched.entry(at).or_default();
+            watched.used.extend(watched.last.take().map(|it| Used { dot: Some(dot), ..it }));
+        }
         let before = self.model.read(name, &made.saw).count;
         self.model.add(dot, made, time);
         if by == Taker::Log {
@@ -255,8 +272,11 @@ impl Oracle {
         })
     }
 
-    pub(super) fn started(&mut self, at: usize) {
-        self.watched.insert(at, Watched::default());
+    /// A member has started, with these changes in its copy.
+    pub(super) fn started(&mut self, at: usize, copy: Option<&VersionVector>) {
+        let mut used = self.watched.remove(&at).unwrap_or_default().used;
+        used.retain(|it| copy.zip(it.dot).is_some_and(|(copy, dot)| copy.has(dot)));
+        self.watched.insert(at, Watched { restored: used.len(), used, ..Watched::default() });
     }
 
     /// A member has crashed with this on its disk. That undoes its changes that are neither there nor in the log. Those that it has
@@ -331,9 +351,17 @@ impl Oracle {
             (self.settings.config(), watched.no_quorum_since, watched.taken);
         watched.taken += bytes;
         let begin = since.map(|it| it + config.after.as_micros());
-        let is_time = begin.is_some_and(|it| (it..it + config.longest.as_micros()).contains(&now));
+        let earlier = watched.used[..watched.restored].last().copied();
+        let earlier = earlier.filter(|it| it.dot.is_some_and(|dot| !self.committed.has(dot)));
+        let taken = taken + earlier.map_or(0, |it| it.bytes);
+        let time = begin.and_then(|it| now.checked_sub(it));
+        let time = time.map(|it| it + earlier.map_or(0, |it| it.time));
+        watched.last = time.map(|time| Used { dot: None, time, bytes: taken + bytes });
+        let is_time = time.is_some_and(|it| it < config.longest.as_micros());
         ensure(is_time && taken < config.bytes, "P6", || {
-            format!("n{at} takes a change at {now} after {taken} bytes; no quorum since {since:?}")
+            format!(
+                "n{at} takes a change at {now} after {taken} bytes; no quorum since {since:?}, and before its start {earlier:?}"
+            )
         })
     }
 

@@ -189,10 +189,12 @@ impl Site {
         }
         self.sandbox.start(at).map_err(|error| cannot_start(at, error))?;
         self.seats[at].boot += 1;
-        if self.member(at).is_some_and(|it| it.unmerged().is_some()) {
+        let copy = self.member(at).and_then(Member::unmerged);
+        let copy = copy.map(|it| it.data.document().seen().clone());
+        if copy.is_some() {
             self.oracle.marks.reach(Limit::Restored);
         }
-        self.oracle.started(at);
+        self.oracle.started(at, copy.as_ref());
         self.log(|| format!("n{at} starts"));
         Ok(())
     }
