@@ -31,7 +31,9 @@ impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
             ServerConfig::HybridCluster(it, settings) => {
                 Self::hybrid_cluster(*it, settings, || Hosted::new(true)).mergeable()
             }
-            ServerConfig::Council(it, settings) => Self::council(it, settings, Hosted::new(false)),
+            ServerConfig::Council(it, settings) => {
+                Self::council(it, settings, Hosted::of_council())
+            }
             ServerConfig::Cluster(mut it) => Self::renewing(move |choices, platform, now| {
                 let opened = cluster::open(choices, platform, now, &it, || Hosted::new(false));
                 it.accept_copy = false;

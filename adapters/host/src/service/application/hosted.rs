@@ -8,7 +8,7 @@ use super::messages::{Command, Response};
 use super::{Application, Class, forms, mergeable_part};
 use crate::service::Service;
 use crate::service::fingerprint;
-use crate::service::round_trip::{self, Value};
+use crate::service::round_trip::{self, LastDue, Value};
 use crate::service::sealed::Sealed;
 use crate::service::vitals::{Panicked, StateHash, Vitals, guarded};
 use postcard::ser_flavors::Size;
@@ -62,6 +62,8 @@ pub struct Hosted<A> {
     is_unreadable: Arc<AtomicBool>,
     /// Those words. The state is encoded only once for them.
     why_unreadable: Arc<OnceLock<String>>,
+    /// `None` with PBFT alone, where a command that is due does not travel.
+    last_due: Option<Arc<LastDue>>,
 }
 
 impl<A> fmt::Debug for Hosted<A> {
@@ -114,7 +116,13 @@ impl<A: Application> Hosted<A> {
             merged,
             is_unreadable: Arc::default(),
             why_unreadable: Arc::default(),
+            last_due: Some(Arc::default()),
         }
+    }
+
+    /// The state with which a group with PBFT alone begins.
+    pub(crate) fn of_council() -> Self {
+        Self { last_due: None, ..Self::new(false) }
     }
 
     /// The state of the application.
@@ -282,8 +290,9 @@ impl<A: Application> StateMachine for Hosted<A> {
     fn due(&self) -> Option<(Stamp, Command<A>)> {
         let (from, command) =
             (!self.has_failed()).then(|| guarded(|| self.state.due()).ok()?)??;
-        (A::version_needed_by(&command) <= self.vitals.version)
-            .then_some((from, Command::Own(command)))
+        (A::version_needed_by(&command) <= self.vitals.version
+            && self.last_due.as_ref().is_none_or(|it| it.may_be_proposed(&command)))
+        .then_some((from, Command::Own(command)))
     }
 
     fn shrinks_state(command: &Command<A>) -> Option<bool> {

@@ -22,6 +22,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::any::type_name;
 use std::cell::RefCell;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// How many different faults a thread logs.
 const REPORTS: usize = 64;
@@ -99,6 +100,22 @@ fn unencodable(name: &str, why: &dyn std::fmt::Display) -> String {
 /// Whether the other members would read a command that is due as its leader does. If not, the log says why.
 pub(crate) fn may_be_proposed<T: Serialize + DeserializeOwned>(command: &T) -> bool {
     encode(command).inspect_err(|why| report("a command that is due is not proposed", why)).is_ok()
+}
+
+/// The last result of [`may_be_proposed`] in the lowest bit, and the hash of its command in the others. A leader asks after each entry.
+#[derive(Default)]
+pub(crate) struct LastDue(AtomicU64);
+
+impl LastDue {
+    pub(crate) fn may_be_proposed<T: Serialize + DeserializeOwned>(&self, command: &T) -> bool {
+        let hash = hash_of(command).unwrap_or(u64::MAX) << 2 | 2;
+        let mut last = self.0.load(Ordering::Relaxed);
+        if last & !1 != hash {
+            last = hash | u64::from(may_be_proposed(command));
+            self.0.store(last, Ordering::Relaxed);
+        }
+        last & 1 == 1
+    }
 }
 
 /// Logs a fault whose text no reply can carry. A thread logs each one once.

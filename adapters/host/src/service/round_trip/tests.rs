@@ -145,6 +145,10 @@ impl Application for Last {
         Class::Mergeable
     }
 
+    fn due(&self) -> Option<(Stamp, Till)> {
+        Some((Stamp::ZERO, self.0))
+    }
+
     fn merge(&mut self, other: &Self) {
         self.0 = self.0.max(other.0);
     }
@@ -180,6 +184,7 @@ fn no_request_of_an_application_is_misread() {
 #[test]
 fn nothing_that_a_state_gives_is_misread() {
     let mut state = Hosted::<Last>::default();
+    assert!(state.due().is_some());
     assert_eq!(state.apply(without_quorum(1, 1), &SELL), Response::Unreadable);
 
     let at = Position { entry: EntryId::new(Term::new(1), Index::new(1)), stamp: Stamp::ZERO };
@@ -190,6 +195,7 @@ fn nothing_that_a_state_gives_is_misread() {
     let reply = reply_to::<_, ()>(&state, &Till::Open);
     assert!(matches!(&reply, ReplyBody::Rejected(it) if it.contains("`Till::Sell`")), "{reply:?}");
 
+    assert!(state.due().is_none() && state.due().is_none());
     assert!(state.snapshot(&mut stored).is_err());
     names_the_variant(Value::State(&state).check());
 }
