@@ -154,7 +154,7 @@ fn holds_merges_back<M: ShopMode>() {
         member.unmerged().is_some_and(|it| it.figures()[2] > member.state().figures()[2])
     };
     let holders = Vec::from_iter((0..4).filter(has_more));
-    assert_ne!(holders, []);
+    assert!(!holders.is_empty());
     for at in holders {
         let is_report = |note: &Note<Shop>| {
             matches!(note, Note::Output(Output::Event(Event::StateTooLarge { .. })))
