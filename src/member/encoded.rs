@@ -3,10 +3,16 @@
 //! A merge enters the log in pieces that fit a command, and takes effect with the last one.
 //!
 //! **No answered command is skipped.** A member puts a command into the log, or helps to order it, only if it [admits](Encoded::admit) the
-//! command. So from rules 8 on, some correct member could read each command of the log. A member that cannot read one has an older
-//! program, and stops before it. If it went on, its state would lack the command for good, and its reads would show that.
-//! A log may hold any bytes before the raise to rules 8. Those that are no command of the group's version have no effect, because
-//! members with the former release cannot read them.
+//! command, and it [stops](Stop::OlderProgram) at a version that its program lacks. So all members that go on can read each command.
+//! If one went on without a command, its state would lack that for good, and its reads would show it.
+//!
+//! A release may have a new command without a new version. From rules 8 on, a member therefore also stops before a normal command that it
+//! cannot read: a correct member has admitted it. Other bytes may be a liar's, and must stop nobody. They have no effect unless they are a
+//! command of the group's version:
+//!
+//! - entries before the raise to rules 8;
+//! - critical commands, because a council votes for several positions at once, and so for some after the raise by the rules before it;
+//! - the merges of a leader that may lie, because no follower can check a piece.
 
 use super::Stop;
 use super::config::FIRST_RULES;
@@ -46,6 +52,12 @@ pub(super) enum Command {
     Raise(Numbers),
 }
 
+impl Command {
+    /// Takes the place of bytes that are no command. It uses the client's number, and has no effect in any release.
+    pub(super) const NOTHING: Self =
+        Self::Piece { of: 0, offset: u32::MAX, is_last: false, bytes: List::new() };
+}
+
 crate::impl_codec!(enum Command {
     0 => Whole(bytes),
     1 => Piece { of, offset, is_last, bytes },
@@ -59,7 +71,7 @@ pub(super) struct Encoded<S> {
     /// The pieces of the merge that is under way.
     pub(super) pieces: LongBytes,
     edition: Edition,
-    /// Whether a leader may lie. No follower can check a piece, so the pieces of such a leader may form any bytes.
+    /// Whether a leader may lie.
     pub(super) has_liars: bool,
     /// Whether this program has met an entry or a snapshot that it cannot read.
     is_outdated: bool,
@@ -81,7 +93,7 @@ impl<S: State> Encoded<S> {
         self.edition
     }
 
-    /// Whether the log holds only commands that a correct member has admitted.
+    /// Whether each normal command from here on is one that a correct member has admitted.
     pub(super) fn skips_nothing(&self) -> bool {
         self.edition.rules >= RulesNumber::EIGHTH
     }
@@ -127,7 +139,7 @@ impl<S: State> Encoded<S> {
     /// The user's command that takes effect with this entry.
     fn complete(&mut self, at: Position, command: &Command) -> Option<S::Command> {
         match *command {
-            Command::Whole(ref bytes) => self.read(bytes, true),
+            Command::Whole(ref bytes) => self.read(bytes, !at.is_certified()),
             Command::Due => self.due_command().filter(|it| it.0 <= at.stamp).map(|it| it.1),
             Command::Piece { of, offset, is_last, ref bytes } => {
                 self.pieces.truncate(offset as usize);

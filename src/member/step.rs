@@ -191,7 +191,7 @@ fn serve(
         (Ask::Signed, ..) => mode.take_signed(from, bytes, cx),
         (.., None, _) => cx.reply(from, Reply::Rejected),
         (_, Some(Admission::Forgotten), ..) => cx.reply(from, Reply::Unknown),
-        (.., Some(why)) => refuse(mode, from, ask, why, cx),
+        (.., Some(Unfit::TooNew)) => refuse_as_too_new(mode, from, ask, cx),
         (Ask::Unmerged(_), Some(it @ (Admission::First | Admission::Repeated)), ..) => {
             mode.take_unmerged(from, bytes, it == Admission::Repeated, cx);
         }
@@ -199,7 +199,9 @@ fn serve(
             cx.hold(from, Request::Open { client });
         }
         (Ask::Command(_, client, sequence), Some(Admission::First), Some(it), _) => {
-            cx.hold(from, Request::Command { client, sequence, command: Command::Whole(it) });
+            // A later release might read invalid bytes as a command, after the client was told that they have no effect.
+            let command = objection.map_or(Command::Whole(it), |_| Command::NOTHING);
+            cx.hold(from, Request::Command { client, sequence, command });
         }
         // The first copy, or a later attempt, gets the answer.
         _ => {}
@@ -207,13 +209,14 @@ fn serve(
     Ok(())
 }
 
-/// Answers a command that this member does not admit. Only a member that could have taken it has the last word, because any other one may
-/// have an older state or program.
-fn refuse(mode: &impl Mode, to: Caller, ask: Ask, why: Unfit, cx: &mut Context<'_>) {
+/// Answers a command that needs a higher version. Only a member that could have taken it has the last word, because any other one may
+/// have an older state.
+fn refuse_as_too_new(mode: &impl Mode, to: Caller, ask: Ask, cx: &mut Context<'_>) {
     let replica = mode.replica();
-    let will_fit = why == Unfit::TooNew && mode.expects_version();
-    if matches!(ask, Ask::Unmerged(_)) || (replica.leads_and_is_current() && !will_fit) {
-        cx.answer(to, encoding!(Reply::Rejected, why));
+    if matches!(ask, Ask::Unmerged(_))
+        || (replica.leads_and_is_current() && !mode.expects_version())
+    {
+        cx.answer(to, encoding!(Reply::Rejected, Unfit::TooNew));
     } else if replica.raft().leads() {
         cx.reply(to, Reply::Busy);
     } else {

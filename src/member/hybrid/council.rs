@@ -251,7 +251,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 }
                 Ok(())
             })?,
-            Subject::Payload(UPGRADE) => self.hear_upgrade(from, bytes, cx)?,
+            Subject::NeedPayload(UPGRADE) => self.hear_upgrade(from, bytes, cx)?,
             Subject::Payload(digest)
                 if member.wants(from, &Packet::Payload(digest, [&[], bytes])) =>
             {

@@ -84,8 +84,6 @@ pub struct Hybrid<S: State, K: Keys> {
     /// What the group wants of the council.
     errands: messages::Errands,
     agreement: Agreement<K::Proof>,
-    /// Whether all that the member had voted for at its start is executed.
-    has_no_old_votes: bool,
 }
 
 /// How far a member takes part.

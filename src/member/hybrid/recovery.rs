@@ -214,7 +214,6 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             phase: seated_in.map_or(Phase::Outside(Instant::ORIGIN), |_| Phase::Beginning(0)),
             has_joined: false,
             agreement: own.config.agreement::<S, _>(me),
-            has_no_old_votes: false,
             errands: Errands::default(),
             fragments: Fragments::new(),
             group: Group::around(log::replica(raft, state), members, me),

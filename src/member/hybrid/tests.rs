@@ -11,7 +11,7 @@ use crate::group::{
 use crate::id::{ClientId, Digest, Members, NodeId, Slot};
 use crate::limits::{COMMAND, COUNCIL_STATE, DECREE, Limits, MESSAGE, MOST, PROOF, REQUESTS};
 use crate::member::frames::{Fragments, Head};
-use crate::member::{ConfigError, NoKeys, config::RULES, encoded::Command, keys::HashOf};
+use crate::member::{ConfigError, NoKeys, config::FIRST_RULES, encoded::Command, keys::HashOf};
 use crate::{Position, StateMachine, pbft, quorum};
 use core::iter::{repeat, repeat_n};
 
@@ -39,7 +39,7 @@ fn the_longest_report_and_the_largest_state_fit() {
     let (members, at) = (Members::first(MOST.members), Position { entry: zero(), stamp: zero() });
     let command = Command::Whole(full::<_, COMMAND>(0));
     let critical = Decree::Critical(command.clone()).named(0).unwrap();
-    let mut charter = Charter::<_, HashOf<NoKeys>>::with_rules(members, &MOST, RULES);
+    let mut charter = Charter::<_, HashOf<NoKeys>>::with_rules(members, &MOST, FIRST_RULES);
     for answer in repeat_n(Answer::Accepted, REQUESTS).chain([Answer::Full]) {
         assert_eq!(charter.apply_request((ClientId::new(1), 0), at, &critical), answer);
     }

@@ -23,7 +23,7 @@ use crate::replica::{self, Body, Entry};
 use crate::rules::RAISER;
 use crate::rules::agreement::{Edition, Group, Message, Numbers, Raise};
 
-/// A message of the agreement travels as a payload with this digest. A program with rules 7 drops a payload that it has not asked for.
+/// A message of the agreement follows a request for the payload with this digest. A program with rules 7 has no such payload, and ignores the rest.
 pub(super) const UPGRADE: Digest = Digest::new(*b"quorate: which rules do you know");
 
 /// What a request of the [`RAISER`] has in the place of a decree.
@@ -89,7 +89,8 @@ pub(super) fn objection<S: State>(
 
 fn objection_to<S: State>(state: &Encoded<S>, command: &Command) -> Option<Unfit> {
     let Command::Whole(bytes) = command else { return None };
-    state.admit(bytes).err()
+    // With rules 7, clients expect that the council orders any bytes.
+    state.admit(bytes).err().filter(|why| *why != Unfit::Invalid || state.skips_nothing())
 }
 
 /// Whether this member may acknowledge an entry of a leader.
@@ -103,16 +104,8 @@ pub(super) fn admits_entry<S: State>(state: &Encoded<S>, entry: &Entry<Command>)
 }
 
 impl<S: State, K: Keys> Hybrid<S, K> {
-    /// Whether this member takes part in the agreement. It waits until all that it had voted for at its start is executed, because an older
-    /// program may have voted for any bytes. A lying primary could otherwise put the raise before those, and all members would stop at them.
-    fn may_agree(&mut self) -> bool {
-        let council = self.council.council();
-        self.has_no_old_votes |= council.executed() >= council.pbft().voted();
-        self.has_no_old_votes
-    }
-
     fn send_upgrade(&self, to: Members, message: &Message<K::Proof>, cx: &mut Context<'_>) {
-        let topic = Topic::Council(self.host.ring.generation(), Subject::Payload(UPGRADE));
+        let topic = Topic::Council(self.host.ring.generation(), Subject::NeedPayload(UPGRADE));
         self.constitution().send(to, topic, encoding!(message), cx);
     }
 
@@ -124,9 +117,6 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         cx: &mut Context<'_>,
     ) -> Result<(), Malformed> {
         let message = decode_all(bytes)?;
-        if !self.may_agree() {
-            return Ok(());
-        }
         let is_valid = |to, proof: &K::Proof| self.host.ring.has_decreed(from, to, proof);
         if let Some(answer) = self.agreement.hear(cx.now.mono, from, message, &is_valid) {
             self.send_upgrade(Members::only(from), &answer, cx);
@@ -140,9 +130,6 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         &mut self,
         cx: &mut Context<'_>,
     ) -> Option<SignedDecree<K::Proof>> {
-        if !self.may_agree() {
-            return None;
-        }
         let ring = &self.host.ring;
         let members = ring.bounds.members;
         let group = Group {

@@ -100,7 +100,10 @@ impl StateMachine for Shop {
 
     fn apply(&mut self, at: Position, command: &Command) -> u64 {
         match command {
-            Command::Risky(_) if RELEASE.get() == Release::First => self.has_failed = true,
+            Command::Risky(_) if RELEASE.get() == Release::First => {
+                self.apply(at, &Command::Like("half done".into()));
+                self.has_failed = true;
+            }
             Command::Stock(count) | Command::Bonus(count) | Command::Risky(count) => {
                 self.stock = self.stock.wrapping_add(*count)
             }

@@ -138,11 +138,11 @@ fn assert_stops_until_its_upgrade(group: &mut Sandbox<impl ShopMode>, why: Stop,
     assert_reaches(group, 4, [stock, 0, 0]);
 }
 
-fn skips_no_undeclared_command<M: ShopMode>(class: fn(Command) -> Request<Command>) {
+fn skips_no_undeclared_command<M: ShopMode>() {
     let group = &mut first_release::<M>(Policy::Raise);
     roll_out(group, &[0, 1, 2], Release::Undeclared);
     depose(group, 3);
-    assert_eq!(group.ask(1, &class(Command::Bonus(100))), Ok(Outcome::Done(100)));
+    assert_eq!(group.ask(1, &NORMAL(Command::Bonus(100))), Ok(Outcome::Done(100)));
     assert_eq!(read(group, 3), None);
     // A hybrid member takes the word of no leader. It gets the command once an opening covers that.
     let _ = group.ask(1, &CRITICAL(Command::Stock(0)));
@@ -150,10 +150,9 @@ fn skips_no_undeclared_command<M: ShopMode>(class: fn(Command) -> Request<Comman
 }
 
 #[test]
-fn a_member_stops_before_a_command_that_a_release_has_not_declared() {
-    skips_no_undeclared_command::<Plain>(NORMAL);
-    skips_no_undeclared_command::<Full>(NORMAL);
-    skips_no_undeclared_command::<Full>(CRITICAL);
+fn a_member_stops_before_a_normal_command_that_a_release_has_not_declared() {
+    skips_no_undeclared_command::<Plain>();
+    skips_no_undeclared_command::<Full>();
 }
 
 fn stops_when_its_state_fails<M: ShopMode>() {
