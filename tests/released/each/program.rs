@@ -134,7 +134,9 @@ fn a_cluster_goes_on() {
 
 #[test]
 fn a_hybrid_cluster_goes_on() {
-    goes_on("hybrid_many");
+    // Its groups are about to follow the rules of the directory.
+    let (_stored, mut world) = goes_on("hybrid_many");
+    spoken::assert_probes(&RELEASE, "hybrid_many", &mut world);
     goes_on("hybrid_many_restored");
 }
 

@@ -6,7 +6,7 @@
 use super::forms::unhex;
 use super::release::Release;
 use super::world::World;
-use quorate::time::Span;
+use quorate::time::{Span, Wall};
 
 pub fn assert_all(release: &Release, run: &str, world: &mut World) {
     for (_, request) in messages(&release.read("asked.txt"), run) {
@@ -19,7 +19,23 @@ pub fn assert_all(release: &Release, run: &str, world: &mut World) {
     if super::record::traffic(run, world) {
         return;
     }
-    assert_said(&release.read("spoken.txt"), run, world);
+    assert_said(&lines_about_probes(release, false), run, world);
+}
+
+/// A hybrid cluster probes only if the council of a group has work at the moment at which the node looks. So its nodes get that work,
+/// and take a long time for each step of it.
+pub fn assert_probes(release: &Release, run: &str, world: &mut World) {
+    for _ in 0..200 {
+        world.now.mono = world.now.mono.after(Span::millis(100));
+        world.now.wall = world.now.wall.map(|it| Wall::from_micros(it.as_micros() + 100_000));
+        world.pass(Span::millis(10));
+    }
+    assert_said(&lines_about_probes(release, true), run, world);
+}
+
+fn lines_about_probes(release: &Release, is_about: bool) -> String {
+    let text = release.read("spoken.txt");
+    Vec::from_iter(text.lines().filter(|it| it.contains("probe ") == is_about)).join("\n")
 }
 
 pub fn assert_said(text: &str, run: &str, world: &World) {
