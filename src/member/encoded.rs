@@ -2,8 +2,8 @@
 //!
 //! A merge enters the log in pieces that fit a command, and takes effect with the last one.
 //!
-//! **No answered command is skipped.** A member puts a command into the log, or helps to order it, only if it [admits](Encoded::admit) the
-//! command, and it [stops](Stop::OlderProgram) at a version that its program lacks. So all members that go on can read each command.
+//! **No answered command is skipped.** A member puts a normal command into the log only if it [admits](Encoded::admit) the command, and helps
+//! to order no critical one that is too new. It [stops](Stop::OlderProgram) at a version that its program lacks. So all members that go on can read each command.
 //! If one went on without a command, its state would lack that for good, and its reads would show it.
 //!
 //! A release may have a new command without a new version. From rules 8 on, a member therefore also stops before a normal command that it
@@ -11,7 +11,7 @@
 //! command of the group's version:
 //!
 //! - entries before the raise to rules 8;
-//! - critical commands, because a council votes for several positions at once, and so for some after the raise by the rules before it;
+//! - critical commands, because a council orders any bytes that a client has signed;
 //! - the merges of a leader that may lie, because no follower can check a piece.
 
 use super::Stop;

@@ -75,7 +75,8 @@ fn every_method_of_a_state_machine_reaches_the_users_state() {
             let own = items_of(source, line);
             for &item in &items {
                 let is_kept = KEPT.contains(&(name, item)) || KEPT.contains(&("*", item));
-                if !is_kept && !(own.contains(&item) && reaches(source, item)) {
+                let is_passed = own.contains(&item) && reaches(source, item);
+                if !is_kept && !is_passed {
                     forgotten.push(format!("{name}::{item}"));
                 }
             }

@@ -81,7 +81,10 @@ pub(super) fn objection<S: State>(
             (*version > S::newest_version().max(1)).then_some(Unfit::TooNew)
         }
         Work::Command(decree) if request.client != OPERATOR => {
-            decree.critical_commands().iter().find_map(|it| objection_to(state, it))
+            // Clients expect that invalid bytes are ordered, use their number, and have no effect.
+            let mut all =
+                decree.critical_commands().iter().filter_map(|it| objection_to(state, it));
+            all.find(|why| *why == Unfit::TooNew)
         }
         _ => None,
     }
@@ -89,8 +92,7 @@ pub(super) fn objection<S: State>(
 
 fn objection_to<S: State>(state: &Encoded<S>, command: &Command) -> Option<Unfit> {
     let Command::Whole(bytes) = command else { return None };
-    // With rules 7, clients expect that the council orders any bytes.
-    state.admit(bytes).err().filter(|why| *why != Unfit::Invalid || state.skips_nothing())
+    state.admit(bytes).err()
 }
 
 /// Whether this member may acknowledge an entry of a leader.
