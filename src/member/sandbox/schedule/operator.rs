@@ -65,6 +65,18 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         faulty.saturating_add(self.operator.dead_newcomers).saturating_add(more) <= tolerated
     }
 
+    /// A hybrid group answers a removal before the next opening gives it effect. Until then the removed node counts for its quorum.
+    /// [`Family::Changes`] takes the answer at its word.
+    fn keeps_quorum_of_voters(&self, more: usize) -> bool {
+        let correct = self.group.hosts.iter().filter(|it| !self.watch.faulty.contains(&it.node));
+        let newest =
+            correct.filter_map(|it| it.member.as_ref()).max_by_key(|it| it.applied().entry);
+        let voters = newest.map_or_else(BTreeSet::new, |it| it.voters().collect());
+        !Self::is_hybrid()
+            || voters.is_subset(&self.operator.members)
+            || self.has_quorum(&voters, more)
+    }
+
     /// Whether a quorum keeps its disks if this node is lost, also after each change that is planned.
     pub(super) fn keeps_quorum_without(&self, node: NodeId) -> bool {
         // With Raft alone, a newcomer without files would join again.
@@ -74,6 +86,7 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         let mut members = self.operator.members.clone();
         let more = usize::from(!self.watch.faulty.contains(&node));
         self.has_quorum(&members, more)
+            && (self.has(Family::Changes) || self.keeps_quorum_of_voters(more))
             && self.operator.changes.iter().all(|change| {
                 match *change {
                     Change::Add(node) => _ = members.insert(node),
