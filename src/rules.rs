@@ -13,7 +13,7 @@
 //! | 5 | In a cluster of `quorate-host`, a new group is founded by the present nodes, also by those that have replaced others. No state of this crate changes. |
 //! | 6 | The directory of such a cluster lists its nodes, and which of them have each group. Its councils accept requests that share a signature. In a group with Raft and PBFT, the limit of uncommitted entries counts proposals, and a [report](crate::group::Report) may have gaps. |
 //! | 7 | A group with Raft and PBFT that has used all its [seats](crate::group::Seat) gives those of former members again. If too many of its members are [in doubt](crate::group::Group::with_time_in_doubt) about an outage, that does not count. The directory of a cluster of such groups does so for its nodes, and can cancel a move. A group with Raft alone can [reuse its founders' slots](crate::replica::Replica::reuse_founders_slots). An opening appoints the leader, and a request may be a [batch](crate::group::Decree::Batch). The directory of either kind of cluster can begin one lost group anew. That of a hybrid cluster also keeps the clients of all groups, and changes the addresses of nodes. Once it has these rules, the votes of all other groups on a node may share a signature. |
-//! | 8 | A [`Member`](crate::member::Member) stops before a command that it cannot read, and its snapshot contains the version of the application. |
+//! | 8 | A [`Member`](crate::member::Member) stops before a normal command that it cannot read, and its snapshot contains the version of the application. |
 //!
 //! Rules 1 to 7 are released, and never change. All changes until the next release share the number 8.
 //!

@@ -2,13 +2,13 @@
 //!
 //! A merge enters the log in pieces that fit a command, and takes effect with the last one.
 //!
-//! **No answered command is skipped.** A member puts a normal command into the log only if it [admits](Encoded::admit) the command, and helps
-//! to order no critical one that is too new. It [stops](Stop::OlderProgram) at a version that its program lacks. So all members that go on can read each command.
-//! If one went on without a command, its state would lack that for good, and its reads would show it.
+//! **A member skips no command whose version is declared.** A leader logs a normal command only if it [admits](Encoded::admit) the command.
+//! A hybrid member does not help to order a critical command that is too new. A member [stops](Stop::OlderProgram) at a version that its
+//! program lacks. If it went on without a command, its state would lack that command for good, and its reads would show it.
 //!
 //! A release may have a new command without a new version. From rules 8 on, a member therefore also stops before a normal command that it
-//! cannot read: a correct member has admitted it. Other bytes may be a liar's, and must stop nobody. They have no effect unless they are a
-//! command of the group's version:
+//! cannot read, because a correct member has admitted that command. In three places a liar may have written the bytes, so a member does not
+//! stop there. It applies such bytes only if it reads them as a command of the group's version, and skips them otherwise:
 //!
 //! - entries before the raise to rules 8;
 //! - critical commands, because a council orders any bytes that a client has signed;

@@ -1,7 +1,7 @@
 //! A merge command on its way into the log, in pieces that fit a command.
 //!
-//! The end of a term or an epoch loses the pieces that were not committed. The others are in the state, so a leader goes on after those bytes
-//! with which its own command begins too, whoever has submitted them.
+//! The end of a term or an epoch loses the pieces that were not committed. The committed ones are in the state. A leader compares them with
+//! the beginning of its own command, and submits only the bytes after the part that matches. An earlier leader may have submitted that part.
 
 use crate::bounded::List;
 use crate::codec::digest;
