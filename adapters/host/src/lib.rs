@@ -143,7 +143,7 @@ pub mod __private {
     pub use crate::server::builder::joining_through;
     pub use crate::service::application::former::{read_former, write_former};
     pub use crate::service::application::shape::check_upgrade;
-    pub use crate::service::canonical::Canonical;
+    pub use crate::service::canonical::canonical;
     pub use crate::service::round_trip::{Value, encode_sorted};
     pub use crate::signing::signer::sign_under_one_root;
     pub use crate::start::certified::plumbing::TrustExt;

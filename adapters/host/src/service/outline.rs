@@ -2,7 +2,6 @@
 
 use super::fingerprint::mix;
 use serde::ser::{self, Serialize};
-use std::any::type_name;
 use std::fmt::{self, Display};
 
 pub(super) type Name = &'static str;
@@ -30,11 +29,6 @@ pub(super) enum Sight {
     },
     /// Also a set, and a map as a list of pairs.
     List,
-    /// The type and the `size_hint` of the iterator from which the next list takes its items.
-    Iterator {
-        name: Name,
-        size: (usize, Option<usize>),
-    },
     Variant {
         of: Owner,
         number: u32,
@@ -274,13 +268,6 @@ impl<'a, W: Watcher> ser::Serializer for Outline<'a, W> {
         _: usize,
     ) -> Result<Fields<'a, W>, Refusal> {
         Ok(self.variant(name, number, variant))
-    }
-
-    fn collect_seq<I: IntoIterator<Item: Serialize>>(self, all: I) -> Result<(), Refusal> {
-        let mut all = all.into_iter();
-        let iterator = Sight::Iterator { name: type_name::<I::IntoIter>(), size: all.size_hint() };
-        let list = self.enter(iterator).enter(Sight::List);
-        all.try_for_each(|it| show(&it, list.watcher, list.at))
     }
 
     fn is_human_readable(&self) -> bool {

@@ -4,7 +4,7 @@
 //! count as equal if serde encodes them alike.
 
 use super::{Application, Class, mergeable_part};
-use crate::service::canonical::Canonical;
+use crate::service::canonical::canonical;
 use crate::service::round_trip;
 use quorate::Position;
 use quorate::crdt::Actor;
@@ -109,7 +109,7 @@ fn merged<A: Application>(mut state: A, other: &A) -> A {
 }
 
 fn same<A: Application>(one: &A, other: &A, law: Law) -> Result<(), Law> {
-    if postcard::to_stdvec(&Canonical(one)) == postcard::to_stdvec(&Canonical(other)) {
+    if postcard::to_stdvec(&canonical(one)) == postcard::to_stdvec(&canonical(other)) {
         Ok(())
     } else {
         Err(law)

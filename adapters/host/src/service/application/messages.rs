@@ -4,7 +4,7 @@
 
 use super::transcript::Received;
 use super::{Application, MERGEABLE_BYTES};
-use crate::service::canonical::Canonical;
+use crate::service::canonical::canonical;
 use crate::service::codec::{RESPONSE_LOST, Serde, encode};
 use crate::service::round_trip;
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
@@ -144,7 +144,7 @@ impl<A: Application> Serialize for Response<A> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let (index, name) = match self {
             Self::Own(own) if to.is_human_readable() || is_readable(own) => {
-                return to.serialize_newtype_variant("Response", 0, "Own", &Canonical(own));
+                return to.serialize_newtype_variant("Response", 0, "Own", &canonical(own));
             }
             Self::Done => (1, "Done"),
             Self::NotCertified => (2, "NotCertified"),

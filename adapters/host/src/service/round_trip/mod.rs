@@ -11,7 +11,7 @@ mod tests;
 
 use super::Service;
 use super::application::shape::Shape;
-use super::canonical::Canonical;
+use super::canonical::canonical;
 use super::codec::decode_whole;
 use super::fingerprint::mix;
 use super::outline::{self, Sight, Watcher};
@@ -66,7 +66,7 @@ pub(crate) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Result<Vec<u
 /// # Errors
 /// Which part would be misread, and what to do.
 pub fn encode_sorted<T: Serialize + DeserializeOwned>(value: &T) -> Result<Vec<u8>, String> {
-    verify(value, postcard::to_stdvec(&Canonical(value)))
+    verify(value, postcard::to_stdvec(&canonical(value)))
 }
 
 fn verify<T: Serialize + DeserializeOwned>(
@@ -143,7 +143,6 @@ impl Watcher for Sum {
     #[inline]
     fn see(&mut self, at: u64, sight: Sight) -> u64 {
         let word = match sight {
-            Sight::Iterator { .. } => return at,
             Sight::Plain { value, .. } | Sight::Bytes { hash: value } => value,
             Sight::Option { is_some } => is_some.into(),
             Sight::List => 0,

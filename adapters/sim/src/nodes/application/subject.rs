@@ -4,7 +4,7 @@
 
 use super::upgrade::Upgrade;
 use quorate::Position;
-use quorate_host::__private::{Canonical, encode_sorted};
+use quorate_host::__private::{canonical, encode_sorted};
 use quorate_host::service::application::laws::{self, Broken};
 use quorate_host::service::application::{Application, Class};
 use serde::Serialize;
@@ -57,7 +57,7 @@ impl<A: Application> State for Own<A> {
     }
 
     fn encode(&self) -> Encoded {
-        postcard::to_stdvec(&Canonical(&self.0))
+        postcard::to_stdvec(&canonical(&self.0))
             .map_err(|it| format!("the state is not encoded: {it}"))
     }
 

@@ -146,7 +146,6 @@ impl Watcher for Reading<'_> {
         };
         let shape = self.shape;
         let form = match (sight, shape.at(at.form)) {
-            (Sight::Iterator { .. }, _) => at.form,
             (Sight::Skipped { name, .. }, read) => {
                 if !matches!(read, Form::Fields(all) if position_of(name, all).is_none()) {
                     self.note(Cause::LeftOut, site, || {
