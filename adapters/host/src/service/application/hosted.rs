@@ -4,6 +4,9 @@
 //! state that merge. That replaces the values which it has seen, because it has merged them. Values that nodes write at the same time
 //! stay side by side, and every state merges each value that arrives in its document.
 
+#[cfg(test)]
+mod tests;
+
 use super::messages::{Command, Response};
 use super::{Application, Class, forms, mergeable_part};
 use crate::service::Service;
@@ -192,36 +195,56 @@ impl<A: Application> Hosted<A> {
         Response::Own(response)
     }
 
+    /// Applies a command without a quorum, unless its client may have meant another one.
+    #[inline(never)]
+    fn apply_aside(&mut self, at: Position, command: &Command<A>, own: &A::Command) -> Response<A> {
+        if let Err(why) = command.check_arrived() {
+            round_trip::report("a command is refused", &why);
+            return Response::Unreadable;
+        }
+        self.apply_alone(at, own)
+    }
+
     /// Whether a lying leader may have forged a critical command: PBFT has not ordered it, and the state has not asked for it.
+    #[inline]
     fn may_be_forged(&self, at: Position, command: &A::Command) -> bool {
         self.is_hybrid
             && !at.is_certified()
             && A::class(command) == Class::Critical
-            && self
-                .due()
-                .is_none_or(|(from, due)| at.stamp < from || due != Command::Own(command.clone()))
+            && !self.is_due(at, command)
     }
 
+    #[inline(never)]
+    fn is_due(&self, at: Position, command: &A::Command) -> bool {
+        self.due()
+            .is_some_and(|(from, due)| at.stamp >= from && due == Command::Own(command.clone()))
+    }
+
+    /// Each entry takes this way. What is rare has functions of its own, so that the compiler inlines this one.
     #[inline]
     fn apply_unguarded(&mut self, at: Position, command: &Command<A>) -> Response<A> {
-        let version = self.vitals.version;
-        if let Some(own) = command.own().filter(|_| at.is_aside()) {
-            if let Err(why) = command.check_arrived() {
-                round_trip::report("a command is refused", &why);
-                return Response::Unreadable;
-            }
-            return self.apply_alone(at, own);
+        let Some(own) = command.own() else {
+            self.apply_of_library(at, command);
+            return Response::Done;
+        };
+        if at.is_aside() {
+            return self.apply_aside(at, command, own);
         }
+        if self.may_be_forged(at, own) {
+            return Response::NotCertified;
+        }
+        self.reach(at);
+        let response = apply_in(&mut self.state, self.vitals.version, at, own);
+        self.vitals.trail.add(&response);
+        Response::Own(response)
+    }
+
+    /// Applies a command that is none of the application.
+    #[inline(never)]
+    fn apply_of_library(&mut self, at: Position, command: &Command<A>) {
+        let version = self.vitals.version;
         match command {
-            Command::Own(own) | Command::Received(own, _) => {
-                if self.may_be_forged(at, own) {
-                    return Response::NotCertified;
-                }
-                self.reach(at);
-                let response = apply_in(&mut self.state, version, at, own);
-                self.vitals.trail.add(&response);
-                return Response::Own(response);
-            }
+            Command::Own(_) | Command::Received(..) => {}
             Command::Merge(part) => {
                 self.reach(at);
                 // The leader asks again for a part that the document does not take.
@@ -240,7 +263,6 @@ impl<A: Application> Hosted<A> {
                 }
             }
         }
-        Response::Done
     }
 
     /// The state is about to change.
@@ -448,102 +470,5 @@ impl<A: Application> Service for Hosted<A> {
 
     fn duplicate(&self) -> Option<Self> {
         Some(Self::new(self.is_hybrid))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use quorate::codec::decode_all;
-    use quorate::crdt::Actor;
-    use quorate::id::{EntryId, Slot, Term};
-    use serde::Deserialize;
-
-    fn in_log(index: u64) -> Position {
-        let entry = EntryId::new(Term::new(1), Index::new(index));
-        Position { entry, stamp: Stamp::at_millis(index) }
-    }
-
-    #[derive(Clone, Default, Serialize, Deserialize)]
-    struct Highest(u8);
-
-    impl Application for Highest {
-        type Command = ();
-        type Response = ();
-        type Query = ();
-        type Answer = u8;
-
-        fn apply(&mut self, _: Position, (): &()) {}
-
-        fn answer(&self, (): &()) -> u8 {
-            self.0
-        }
-
-        fn merge(&mut self, other: &Self) {
-            self.0 = self.0.max(other.0);
-        }
-    }
-
-    /// serde cannot decode it without a number.
-    #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-    struct Label {
-        #[serde(skip_serializing_if = "Option::is_none")]
-        number: Option<u8>,
-    }
-
-    impl Application for Label {
-        type Command = Option<u8>;
-        type Response = Self;
-        type Query = ();
-        type Answer = ();
-
-        fn apply(&mut self, _: Position, number: &Option<u8>) -> Self {
-            self.number = *number;
-            self.clone()
-        }
-
-        fn answer(&self, (): &()) {}
-    }
-
-    #[test]
-    fn no_response_and_no_state_is_stored_that_cannot_be_read() {
-        let mut state = Hosted::<Label>::new(false);
-        for number in [None, Some(1)] {
-            let mut stored = Vec::new();
-            state.apply(in_log(1), &Command::Own(number)).encode(&mut stored).unwrap();
-            let is_lost = matches!(decode_all::<Response<Label>>(&stored).unwrap(), Response::Lost);
-            let has_failed = state.frozen().unwrap().snapshot(&mut stored).is_err();
-            assert_eq!(
-                [is_lost, has_failed, state.is_unreadable(Sealed(()))],
-                [number.is_none(); 3]
-            );
-        }
-    }
-
-    #[test]
-    fn a_merge_that_leaves_the_digest_of_the_document_alone_does_not_make_replicas_differ() {
-        let empty = Document::<(), Vec<u8>>::with_rules(RulesNumber::NEWEST);
-        let [one, other] = [
-            // The state 7, and bytes with which the digest of the value is zero.
-            (1, vec![7, 7, 29, 7, 56, 15, 7, 62, 22, 8, 6, 9, 12, 4, 27]),
-            (2, vec![1]),
-        ]
-        .map(|(slot, value)| {
-            let dot = empty.next(Actor::new(Slot::new(slot), Index::ZERO), Stamp::at_millis(1));
-            empty.write(dot, &(), value).unwrap()
-        });
-        let mut document = empty.clone();
-        assert_eq!((document.join(&one), document.digest()), (Ok(true), empty.digest()));
-
-        let (mut running, mut restarted) = (Hosted::<Highest>::new(false), Hosted::new(false));
-        let mut snapshot = Vec::new();
-        running.apply(in_log(1), &Command::Merge(one));
-        running.snapshot(&mut snapshot).unwrap();
-        restarted.restore(&snapshot).unwrap();
-        let answers = [running, restarted].map(|mut it| {
-            it.apply(in_log(2), &Command::Merge(other.clone()));
-            it.answer(&())
-        });
-        assert_eq!(answers[0], answers[1]);
     }
 }
