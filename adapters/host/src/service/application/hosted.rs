@@ -10,6 +10,7 @@ mod tests;
 use super::messages::{Command, Response};
 use super::{Application, Class, forms, mergeable_part};
 use crate::service::Service;
+use crate::service::canonical::canonical;
 use crate::service::fingerprint;
 use crate::service::round_trip::{self, LastDue, Value};
 use crate::service::sealed::Sealed;
@@ -39,6 +40,9 @@ const _: () = assert!(SERVER.members * LONGEST < LARGEST_DOCUMENT, "a document i
 
 /// The rules of the document, whatever those of the group are. No program with earlier ones has run an application.
 const OF_DOCUMENT: RulesNumber = RulesNumber::new(3).expect("this program knows them");
+
+/// The rules from which members know a due command in whatever order its hash collections are.
+const SORTED_FROM: u8 = 8;
 
 /// Precedes the version in a snapshot, from version 2 on. It stands in the place of the rules number, and is none.
 const VERSIONED: u8 = 0;
@@ -216,8 +220,15 @@ impl<A: Application> Hosted<A> {
 
     #[inline(never)]
     fn is_due(&self, at: Position, command: &A::Command) -> bool {
-        self.due()
-            .is_some_and(|(from, due)| at.stamp >= from && due == Command::Own(command.clone()))
+        let Some((from, Command::Own(due))) = self.due() else { return false };
+        let bytes = |it: &A::Command| {
+            if self.rules.number() >= SORTED_FROM {
+                postcard::to_stdvec(&canonical(it))
+            } else {
+                postcard::to_stdvec(it)
+            }
+        };
+        at.stamp >= from && bytes(&due) == bytes(command)
     }
 
     /// Each entry takes this way. What is rare has functions of its own, so that the compiler inlines this one.

@@ -1,8 +1,11 @@
+#![allow(clippy::disallowed_types, reason = "their order is what is tested")]
+
 use super::*;
 use quorate::codec::decode_all;
 use quorate::crdt::Actor;
 use quorate::id::{EntryId, Slot, Term};
 use serde::Deserialize;
+use std::collections::HashSet;
 
 fn in_log(index: u64) -> Position {
     let entry = EntryId::new(Term::new(1), Index::new(index));
@@ -87,4 +90,38 @@ fn a_merge_that_leaves_the_digest_of_the_document_alone_does_not_make_replicas_d
         it.answer(&())
     });
     assert_eq!(answers[0], answers[1]);
+}
+
+/// A critical command is due for all of its reservations.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Reservations(HashSet<u8>);
+
+impl Application for Reservations {
+    type Command = Option<Self>;
+    type Response = ();
+    type Query = ();
+    type Answer = ();
+
+    fn apply(&mut self, _: Position, _: &Option<Self>) {}
+
+    fn answer(&self, (): &()) {}
+
+    fn class(_: &Option<Self>) -> Class {
+        Class::Critical
+    }
+
+    fn due(&self) -> Option<(Stamp, Option<Self>)> {
+        Some((Stamp::ZERO, Some(Self((0..40).collect()))))
+    }
+}
+
+#[test]
+fn members_know_a_due_command_in_whatever_order_its_hash_set_is() {
+    let mut state = Hosted::<Reservations>::new(true);
+    let (_, due) = state.due().unwrap();
+    state.set_rules_number(RulesNumber::new(7).unwrap());
+    assert_eq!(state.apply(in_log(1), &due), Response::NotCertified, "as released members do");
+    state.set_rules_number(RulesNumber::NEWEST);
+    assert_eq!(state.apply(in_log(2), &due), Response::Own(()));
+    assert_eq!(state.apply(in_log(3), &Command::Own(None)), Response::NotCertified);
 }
