@@ -31,6 +31,13 @@ pub(super) struct Flight {
     pub(super) packet: Rc<Packet>,
 }
 
+/// The packets that are sent to one member wait until this time.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Congestion {
+    pub(super) to: Slot,
+    pub(super) until: u64,
+}
+
 #[derive(Debug)]
 pub(super) struct HybridGroup {
     pub(super) world: World<Slot, Flight>,
@@ -42,6 +49,7 @@ pub(super) struct HybridGroup {
     pub(super) change: Option<Request>,
     pub(super) liars: Members,
     pub(super) lies: Lies,
+    pub(super) congestion: Option<Congestion>,
     /// If it is not 0, snapshots take that much longer than other writes and do not delay them.
     pub(super) snapshot_delay: u64,
     /// How many bytes the state of the log may have.
@@ -70,6 +78,7 @@ impl HybridGroup {
             change: None,
             liars: members.iter().skip(correct).collect(),
             lies: Lies::default(),
+            congestion: None,
             snapshot_delay: 0,
             largest_state: LARGEST,
             rules: RulesNumber::NEWEST,
@@ -223,7 +232,9 @@ impl HybridGroup {
         if from == to {
             self.world.after(0, flight);
         } else if !self.world.loses(from, to) {
-            self.world.send(false, 0, flight);
+            let congestion = self.congestion.filter(|it| it.to == to);
+            let delay = congestion.map_or(0, |it| it.until.saturating_sub(self.world.now));
+            self.world.send(false, delay, flight);
         }
     }
 

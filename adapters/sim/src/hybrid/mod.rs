@@ -3,10 +3,12 @@
 //!
 //! A run has two phases. In the first, packets are lost, links are cut, members crash between the outputs of a step, and
 //! at most `f` members lie. In the second the faults end; the liars go on until critical commands have been answered, and
-//! then stop for good. Without liars, some members never come back. The guarantees of `oracle` are checked after every step.
+//! then stop for good. Without liars, some members never come back. `episodes` adds faults of several steps before, within and
+//! after these phases. The guarantees of `oracle` are checked after every step.
 
 mod clients;
 pub mod coverage;
+mod episodes;
 mod group;
 mod ledger;
 mod liar;
@@ -88,9 +90,10 @@ pub fn run_among(seed: u64, members: u8, liars: Option<usize>, with_log: bool) -
         2 => RulesNumber::new(6).unwrap_or_default(),
         _ => RulesNumber::NEWEST,
     };
-    let violation = begin(&mut group)
+    let violation = begin(&mut group, seed)
         .and_then(|()| inject_faults(&mut group))
         .and_then(|()| require_progress(&mut group))
+        .and_then(|()| episodes::disturb_again(&mut group))
         .err();
     let HybridGroup {
         world: World { now: span, events, hash, event_log: story, .. }, marks, ..
@@ -98,10 +101,14 @@ pub fn run_among(seed: u64, members: u8, liars: Option<usize>, with_log: bool) -
     Report { seed, members: members.into(), liars, events, hash, span, marks, violation, story }
 }
 
-fn begin(group: &mut HybridGroup) -> Verdict {
+fn begin(group: &mut HybridGroup, seed: u64) -> Verdict {
     group.clients.add(3, 2);
     for at in 0..group.all.len() {
         group.start(at)?;
+    }
+    // Seven shares no factor with the numbers that choose the members, the liars and the rules.
+    if seed % 7 == 4 {
+        episodes::usurp(group)?;
     }
     // Some groups are idle at first, so that their last timestamp is old.
     let is_idle = !group.liars.is_empty() && group.world.rng.below(8) == 0;
@@ -215,6 +222,7 @@ fn require_progress(group: &mut HybridGroup) -> Verdict {
             !group.clients.waits_for_critical()
         })?;
     }
+    episodes::return_to_slow_liars(group)?;
     group.liars.iter().for_each(|liar| group.lose(liar.position()));
     group.lies.are_over = true;
     group.clients.begin_anew();
@@ -222,8 +230,14 @@ fn require_progress(group: &mut HybridGroup) -> Verdict {
     wait(group, "normal commands are not answered", |group| group.clients.fewest_answers() > 2)?;
     wait(group, "critical commands are not answered", |group| !group.clients.waits_for_critical())?;
     group.clients.stop();
-    wait(group, "the members have different states", are_equal)?;
+    require_agreement(group)?;
     group.marks.hit(Mark::Healed);
+    Ok(())
+}
+
+/// Waits until all correct members have the same state, which must have every command that was answered.
+fn require_agreement(group: &mut HybridGroup) -> Verdict {
+    wait(group, "the members have different states", are_equal)?;
     let correct = group.members.minus(group.liars);
     let correct = group.all.iter().filter(|it| correct.contains(it.slot));
     group.oracle.finish(correct)
@@ -239,6 +253,13 @@ fn are_equal(group: &HybridGroup) -> bool {
     let first = states.next();
     first.is_some_and(|it| it.0 == (group.oracle.epoch(), Mode::Open))
         && states.all(|it| Some(it) == first)
+}
+
+/// The mode of a correct member that runs and knows the newest opening.
+fn mode_in_newest_epoch(group: &HybridGroup, member: &Member) -> Option<Mode> {
+    let machine = member.process.as_ref().map(|it| &it.group);
+    let is_correct = group.members.minus(group.liars).contains(member.slot);
+    machine.filter(|it| is_correct && it.opening().epoch == group.oracle.epoch()).map(Group::mode)
 }
 
 fn wait(group: &mut HybridGroup, missing: &str, is_done: impl Fn(&HybridGroup) -> bool) -> Verdict {
@@ -259,13 +280,7 @@ fn wait_within(
         if group.world.now - start < 3_000_000 || group.world.rng.below(25) == 0 {
             group.lie();
         }
-        let mode = |member: &Member| {
-            let machine = member.process.as_ref().map(|it| &it.group);
-            let is_correct = group.members.minus(group.liars).contains(member.slot);
-            machine
-                .filter(|it| is_correct && it.opening().epoch == group.oracle.epoch())
-                .map(Group::mode)
-        };
+        let mode = |member| mode_in_newest_epoch(group, member);
         let is_offered = group.all.iter().any(|it| mode(it).is_some_and(|it| it != Mode::Behind));
         for (member, at) in group.all.iter().zip(&mut kept_up_at) {
             if !is_offered || mode(member) != Some(Mode::Behind) {
