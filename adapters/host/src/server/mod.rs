@@ -47,6 +47,7 @@ pub use crate::legacy::exports::server::{
 
 use crate::clock::Pulse;
 use crate::logging::{Level, Line};
+use crate::service::application::shape::Learner;
 use crate::service::size::CommandLimit;
 use crate::storage::clock_file::ClockWatch;
 use crate::storage::records::Record;
@@ -106,6 +107,8 @@ pub struct Server {
     pulse: Option<(Pulse, Instant)>,
     contact: Contact,
     renewal: renewal::Renewal,
+    /// Set if the shapes of the application have a gap.
+    learner: Option<Box<Learner>>,
 }
 
 /// The inputs that wait for a promise.
@@ -361,6 +364,10 @@ impl Server {
                 match self.node.settle(&mut self.io) {
                     Ok(true) => {}
                     how => self.end(how.map(drop)),
+                }
+                // As a promise, this is durable before the reply to the command that has shown it.
+                if let Some(shapes) = self.learner.as_mut().and_then(|it| it.news()) {
+                    self.io.disks.records.waiting.push(Record::Shapes(Box::new(shapes.clone())));
                 }
             }
         }

@@ -65,6 +65,7 @@ impl Server {
             Ok(_) if self.renewal.is_stopped => self.phase = Phase::Ends(Ok(())),
             Ok(mut next) => {
                 next.io.now = self.io.now;
+                next.learner = self.learner.take();
                 next.io.links.count_on_from(&self.io.links);
                 next.io.connections.accept_as(&self.io.connections);
                 next.io.outputs.splice(..0, self.io.outputs.drain(..));

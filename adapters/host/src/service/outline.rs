@@ -57,6 +57,10 @@ pub(super) trait Watcher {
 
     /// Returns the place of the content.
     fn see(&mut self, at: Self::Place, sight: Sight) -> Self::Place;
+
+    /// Gets the value of each [field](Sight::Field).
+    #[inline]
+    fn meet<T: Serialize + ?Sized>(&mut self, _of: Owner, _nth: usize, _field: &T) {}
 }
 
 /// Shows a value.
@@ -125,8 +129,15 @@ impl<'a, W: Watcher> Outline<'a, W> {
     }
 
     #[inline]
-    fn field<T: Serialize + ?Sized>(&mut self, sight: Sight, it: &T) -> Result<(), Refusal> {
-        let at = self.watcher.see(self.at, sight);
+    fn field<T: Serialize + ?Sized>(
+        &mut self,
+        of: Owner,
+        nth: usize,
+        name: Option<Name>,
+        it: &T,
+    ) -> Result<(), Refusal> {
+        self.watcher.meet(of, nth, it);
+        let at = self.watcher.see(self.at, Sight::Field { of, nth, name });
         show(it, self.watcher, at)
     }
 }
@@ -136,7 +147,7 @@ impl<W: Watcher> Fields<'_, W> {
     fn next<T: Serialize + ?Sized>(&mut self, name: Option<Name>, it: &T) -> Result<(), Refusal> {
         let nth = self.count;
         self.count += 1;
-        self.outline.field(Sight::Field { of: self.of, nth, name }, it)
+        self.outline.field(self.of, nth, name, it)
     }
 
     #[inline]
@@ -293,11 +304,11 @@ impl<W: Watcher> ser::SerializeMap for Outline<'_, W> {
     type Error = Refusal;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, it: &T) -> Result<(), Refusal> {
-        self.field(Sight::Field { of: Owner::default(), nth: 0, name: None }, it)
+        self.field(Owner::default(), 0, None, it)
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, it: &T) -> Result<(), Refusal> {
-        self.field(Sight::Field { of: Owner::default(), nth: 1, name: None }, it)
+        self.field(Owner::default(), 1, None, it)
     }
 
     fn end(self) -> Result<(), Refusal> {

@@ -327,6 +327,7 @@ impl Store {
             | Record::Clock(_)
             | Record::CopyAccepted
             | Record::Evidence(..)
+            | Record::Shapes(_)
             | Record::Promised(_) => {}
         }
     }

@@ -3,9 +3,10 @@
 use super::platform::{Os, Platform, replace_file};
 use super::small_value::{self, HELD_BACK, MEMBERS, PROMISED};
 use super::store::DiskFailed;
-use super::{clock_file, evidence, group_file};
+use super::{clock_file, evidence, group_file, shape_file};
 use crate::disk::{self, Disk as _};
 use crate::logging::Line;
+use crate::service::application::shape::Stored;
 use crate::signing::evidence::Evidence;
 use quorate::id::Slot;
 use quorate::time::Span;
@@ -44,6 +45,8 @@ pub(crate) enum Record {
     Promised(Span),
     /// The generation of the members with this number.
     Generation(u32, Vec<u8>),
+    /// The file `application`, with shapes that a new example has shown.
+    Shapes(Box<Stored>),
 }
 
 impl Record {
@@ -99,6 +102,8 @@ impl<P: Platform> Records<P> {
                 small_value::write(platform, &folder.join(MEMBERS), Some(number.into()), &bytes)
                     .map_err(|error| failed("the list of members", &error))?;
             }
+            Record::Shapes(it) => shape_file::write(disk, &it)
+                .map_err(|error| failed("the shapes of the application", &error))?,
         }
         Ok(None)
     }

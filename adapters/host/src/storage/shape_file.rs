@@ -1,11 +1,13 @@
 //! The file `application`, which has the name of a folder's application and the shapes of its types. Earlier releases ignore it.
+//!
+//! A list of examples follows the shapes, unless it is empty. A program that knows no examples reads only the shapes.
 
 use super::platform::{Platform, read_if_present, replace_file};
 use super::sealed;
 use super::store::OpenError;
 use crate::config::ServerConfig;
-use crate::disk;
 use crate::disk::folder::APPLICATION;
+use crate::disk::{self, Disk};
 use crate::service::application::shape::{Program, Stored};
 use std::path::Path;
 
@@ -43,12 +45,25 @@ fn read(platform: &impl Platform, data: &Path) -> Result<Option<Stored>, OpenErr
     };
     let bytes = bytes().map_err(|it| OpenError::Folder(it.into()))?;
     let damaged = || refusal(data, "the file that names its application is damaged");
-    bytes.map(|it| sealed::decode(&it).ok_or_else(damaged)).transpose()
+    bytes.map(|it| decode(&it).ok_or_else(damaged)).transpose()
+}
+
+fn decode(bytes: &[u8]) -> Option<Stored> {
+    let Some((mut stored, examples)) = sealed::decode::<(Stored, _)>(bytes) else {
+        return sealed::decode(bytes);
+    };
+    stored.examples = examples;
+    Some(stored)
 }
 
 /// Replaces the file. The folder must be locked.
-pub(crate) fn write(platform: &impl Platform, data: &Path, it: &Stored) -> Result<(), disk::Error> {
-    replace_file(&platform.open(data)?, (APPLICATION, "application.tmp"), &sealed::encode(it))
+pub(crate) fn write(folder: &impl Disk, it: &Stored) -> Result<(), disk::Error> {
+    let bytes = if it.examples.is_empty() {
+        sealed::encode(it)
+    } else {
+        sealed::encode(&(it, &it.examples))
+    };
+    replace_file(folder, (APPLICATION, "application.tmp"), &bytes)
 }
 
 /// Refuses a folder because of this file.

@@ -1,14 +1,18 @@
 //! Chooses the kind of node that runs an application.
 
+#[cfg(test)]
+mod tests;
+
 use super::{Builder, cluster, hybrid, unusable};
 use crate::config::ServerConfig;
-use crate::service::application::shape::Program;
+use crate::service::application::shape::{Learner, Program, Sightings};
 use crate::service::application::{Application, Hosted};
 use crate::start::{StartError, lasting::Lasting as _};
 use crate::storage::platform::Platform;
 use crate::storage::shape_file;
 use crate::storage::store::OpenError;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
     /// A node of any kind that runs an application. Every kind but a council takes its mergeable commands without a quorum.
@@ -16,6 +20,8 @@ impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
     #[must_use]
     pub fn application(config: ServerConfig) -> Self {
         let data = shape_file::folder_of(&config).to_owned();
+        let sightings = Arc::default();
+        let state = Hosted::maker(&sightings);
         let builder = match config {
             ServerConfig::Raft(..) => return Self::raft_application(config),
             ServerConfig::Hybrid(it, mut settings) => {
@@ -24,24 +30,25 @@ impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
                     settings = it.complete(settings.clone()).map_err(StartError::Hybrid)?;
                     let files = ((*it).clone(), settings.clone());
                     settings.accept_copy = false;
-                    hybrid(choices, platform, now, files, Hosted::new(true))
+                    hybrid(choices, platform, now, files, state(true))
                 })
                 .mergeable()
             }
             ServerConfig::HybridCluster(it, settings) => {
-                Self::hybrid_cluster(*it, settings, || Hosted::new(true)).mergeable()
+                Self::hybrid_cluster(*it, settings, move || state(true)).mergeable()
             }
             ServerConfig::Council(it, settings) => {
-                Self::council(it, settings, Hosted::of_council())
+                Self::council(it, settings, state(false).in_council())
             }
             ServerConfig::Cluster(mut it) => Self::renewing(move |choices, platform, now| {
-                let opened = cluster::open(choices, platform, now, &it, || Hosted::new(false));
+                let state = state.clone();
+                let opened = cluster::open(choices, platform, now, &it, move || state(false));
                 it.accept_copy = false;
                 opened
             })
             .mergeable(),
         };
-        builder.guarding(data)
+        builder.guarding(data, sightings)
     }
 
     /// As [`application`](Self::application), for a single Raft group only. Your crate then compiles one kind of node instead of five.
@@ -65,23 +72,30 @@ impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
             return Self::new(move |_, _, _| Err(StartError::Unsupported(what)));
         };
         let data = config.node.data.clone();
-        Self::raft(config, settings, Hosted::new(false)).mergeable().guarding(data)
+        let sightings = Arc::default();
+        let state = Hosted::maker(&sightings)(false);
+        Self::raft(config, settings, state).mergeable().guarding(data, sightings)
     }
 
-    /// Refuses a data folder that this program would misread, before anything there changes. Any other one gets the program's shapes.
-    pub(super) fn guarding(mut self, data: PathBuf) -> Self {
+    /// Refuses a data folder that this program would misread, before anything there changes. Any other one gets the program's shapes,
+    /// and later those that the `sightings` of its states show.
+    pub(super) fn guarding(mut self, data: PathBuf, sightings: Arc<Sightings>) -> Self {
         let open = self.open;
         self.open = Box::new(move |choices, platform, now| {
+            let program = Program::of::<A>();
             let (stored, own) =
-                shape_file::check(platform, &data, Program::of::<A>()).map_err(StartError::Open)?;
+                shape_file::check(platform, &data, program).map_err(StartError::Open)?;
             let last = stored.as_ref().map_or(0, |it| it.version);
-            let opened =
+            // Before the node loads its snapshot.
+            let learner = Learner::begin(program, &own, sightings);
+            let (mut server, listeners) =
                 open(choices, platform, now).map_err(|it| explained(it, own.version, last))?;
             if stored.as_ref() != Some(&own) {
-                shape_file::write(platform, &data, &own)
-                    .map_err(|it| StartError::Open(unusable(it)))?;
+                let written = platform.open(&data).and_then(|it| shape_file::write(&it, &own));
+                written.map_err(|it| StartError::Open(unusable(it)))?;
             }
-            Ok(opened)
+            server.learner = learner.map(Box::new);
+            Ok((server, listeners))
         });
         self
     }

@@ -10,6 +10,7 @@ use crate::group::raft::database::single::WithDatabase;
 use crate::group::raft::database::{Allowance, Attached, Attachment, Served};
 use crate::group::raft::jobs::{Job, job};
 use crate::service::application::Hosted;
+use crate::service::application::shape::Sightings;
 use crate::service::database::{Database, Error};
 use crate::sorted::SortedSet;
 use crate::start::StartError;
@@ -43,10 +44,12 @@ impl<D: Database, P: Platform> Builder<Served<D>, P> {
         let refusal = match config {
             ServerConfig::Raft(config, settings) => {
                 let data = config.node.data.clone();
+                let sightings = Arc::default();
+                let shown = Arc::clone(&sightings);
                 return Self::new(move |choices, platform, now| {
-                    single(choices, platform, now, (&config, settings), open)
+                    single(choices, platform, now, (&config, settings), open, shown)
                 })
-                .guarding(data);
+                .guarding(data, sightings);
             }
             ServerConfig::Cluster(_) => {
                 "a cluster has a database for each group; use `Builder::databases`"
@@ -67,12 +70,14 @@ impl<D: Database, P: Platform> Builder<Served<D>, P> {
             ServerConfig::Cluster(mut config) => {
                 let open: Open<D> = Arc::new(open);
                 let data = config.node.data.clone();
+                let sightings = Arc::default();
+                let shown = Arc::clone(&sightings);
                 return Self::renewing(move |choices, platform, now| {
-                    let opened = many(choices, platform, now, &config, Arc::clone(&open));
+                    let opened = many(choices, platform, now, &config, Arc::clone(&open), &shown);
                     config.accept_copy = false;
                     opened
                 })
-                .guarding(data);
+                .guarding(data, sightings);
             }
             ServerConfig::Raft(..) => "a single group has one database; use `Builder::database`",
             _ => NOT_AMONG_LIARS,
@@ -122,6 +127,7 @@ fn single<D: Database, P: Platform>(
     now: Now,
     (config, settings): (&Config, Settings),
     open: impl FnOnce(&Path) -> Result<D, Error>,
+    sightings: Arc<Sightings>,
 ) -> Opened {
     let (data, allowance) = (&config.node.data, allowance(&choices, KEPT[0])?);
     let machine = |replica: Replica<Served<D>>, incarnation| {
@@ -146,7 +152,7 @@ fn single<D: Database, P: Platform>(
             spool,
             allowance,
         );
-        Ok(WithDatabase::new(machine, database.with(worker)))
+        Ok(WithDatabase::new(machine, database.with(worker.showing(sightings))))
     };
     open_with(choices, platform, now, (config, settings), Hosted::new(false), machine)
 }
@@ -157,6 +163,7 @@ fn many<D: Database, P: Platform>(
     now: Now,
     config: &cluster::Config,
     open: Open<D>,
+    sightings: &Arc<Sightings>,
 ) -> Opened {
     let (data, allowance) = (config.node.data.clone(), allowance(&choices, KEPT[1])?);
     let had_databases = platform.has(&data.join(database::FOLDER)).unwrap_or(false);
@@ -171,7 +178,9 @@ fn many<D: Database, P: Platform>(
                 let why = "the data folder has groups, and no subfolder `database`; start the program that wrote it, or put that subfolder back";
                 return Err(OpenError::Groups(why.to_owned()));
             }
-            let folders = Folders { platform: platform.clone(), data, owner, open, allowance };
+            let sightings = Arc::clone(sightings);
+            let folders =
+                Folders { platform: platform.clone(), data, owner, open, allowance, sightings };
             folders.keep_only(driver.replicas()).map_err(unusable)?;
             driver.use_databases(Box::new(folders));
             Ok(())
@@ -187,6 +196,7 @@ struct Folders<D, P> {
     owner: u64,
     open: Open<D>,
     allowance: Allowance,
+    sightings: Arc<Sightings>,
 }
 
 impl<D, P: Platform> Folders<D, P> {
@@ -226,6 +236,7 @@ impl<D: Database, P: Platform> Maker<Served<D>> for Folders<D, P> {
             spool::at(platform.clone(), transfers, &raft.config().limits),
             self.allowance.clone(),
         );
+        let sightings = Arc::clone(&self.sightings);
         Box::new(database.opening(move || {
             platform.open(&folder)?;
             let worker = Worker::open_at(open(key.0, &folder)?, owner, sessions, start)?;
@@ -233,7 +244,7 @@ impl<D: Database, P: Platform> Maker<Served<D>> for Folders<D, P> {
                 "empty the data folder, start the node, and run: quorate group replace NODE";
             StateBehind::check(worker.progress().1, start.entry.index)
                 .map_err(|why| format!("{why}; {advice}"))?;
-            Ok(worker)
+            Ok(worker.showing(sightings))
         }))
     }
 

@@ -360,7 +360,10 @@ fn server(
     let listeners = addresses.iter().enumerate().map(listener).collect();
     let pulse = pulse.map(|it| (it, Instant::ORIGIN));
     let (phase, renewal) = (Phase::Runs, Renewal::default());
-    Ok((Server { node, io, phase, deferred: None, pulse, contact, renewal }, listeners))
+    Ok((
+        Server { node, io, phase, deferred: None, pulse, contact, renewal, learner: None },
+        listeners,
+    ))
 }
 
 const fn refuse_read_lease(settings: &Settings) -> Result<(), StartError> {

@@ -1,6 +1,6 @@
 //! The state of an earlier version of an application.
 
-use super::shape::Shape;
+use super::shape::{Examples, Shape};
 use crate::service::canonical::Canonical;
 use crate::service::round_trip;
 use serde::Serialize;
@@ -27,7 +27,7 @@ pub struct Former<A> {
     /// Refuses a state that would not decode as itself.
     pub(super) write: Write<A, String>,
     pub(super) write_unchecked: Write<A, postcard::Error>,
-    pub(super) shape: fn(usize) -> Shape,
+    pub(super) shape: fn(usize, &mut Examples) -> Shape,
 }
 
 impl<A: 'static> Former<A> {
@@ -44,7 +44,7 @@ impl<A: 'static> Former<A> {
             }),
             write: Box::new(move |state| round_trip::encode_sorted(&write(state))),
             write_unchecked: Box::new(move |state| postcard::to_stdvec(&Canonical(write(state)))),
-            shape: Shape::of::<F>,
+            shape: Shape::with::<F>,
         }
     }
 }

@@ -8,6 +8,7 @@
 mod tests;
 
 use super::messages::{Command, Response};
+use super::shape::Sightings;
 use super::{Application, Class, forms, mergeable_part};
 use crate::service::Service;
 use crate::service::canonical::canonical;
@@ -71,6 +72,8 @@ pub struct Hosted<A> {
     why_unreadable: Arc<OnceLock<String>>,
     /// `None` with PBFT alone, where a command that is due does not travel.
     last_due: Option<Arc<LastDue>>,
+    /// All states of a node share them.
+    sightings: Arc<Sightings>,
 }
 
 impl<A> fmt::Debug for Hosted<A> {
@@ -124,12 +127,21 @@ impl<A: Application> Hosted<A> {
             is_unreadable: Arc::default(),
             why_unreadable: Arc::default(),
             last_due: Some(Arc::default()),
+            sightings: Arc::default(),
         }
     }
 
-    /// The state with which a group with PBFT alone begins.
-    pub(crate) fn of_council() -> Self {
-        Self { last_due: None, ..Self::new(false) }
+    /// Makes such states for a node that takes examples from their values.
+    pub(crate) fn maker(
+        sightings: &Arc<Sightings>,
+    ) -> impl Fn(bool) -> Self + Clone + Send + Sync + use<A> {
+        let sightings = Arc::clone(sightings);
+        move |is_hybrid| Self { sightings: Arc::clone(&sightings), ..Self::new(is_hybrid) }
+    }
+
+    /// This state in a group with PBFT alone.
+    pub(crate) fn in_council(self) -> Self {
+        Self { last_due: None, ..self }
     }
 
     /// The state of the application.
@@ -195,6 +207,7 @@ impl<A: Application> Hosted<A> {
             return Response::TooLarge;
         }
         self.state = state;
+        self.sightings.note(&self.state);
         self.note_merged();
         Response::Own(response)
     }
@@ -247,6 +260,7 @@ impl<A: Application> Hosted<A> {
         self.reach(at);
         let response = apply_in(&mut self.state, self.vitals.version, at, own);
         self.vitals.trail.add(&response);
+        self.sightings.note_applied(own, &response);
         Response::Own(response)
     }
 
@@ -379,6 +393,7 @@ impl<A: Application> StateMachine for Hosted<A> {
             (VERSIONED, self.vitals.version).encode(sink)?;
         }
         self.rules.encode(sink)?;
+        self.sightings.note(&self.state);
         // The log is dropped for a snapshot, so one that cannot be restored would lose the state.
         let bytes = forms::write(&self.state, self.vitals.version);
         self.is_unreadable.store(bytes.is_none(), Ordering::Relaxed);
@@ -393,6 +408,7 @@ impl<A: Application> StateMachine for Hosted<A> {
         let Some((state, true)) = forms::read(bytes, version) else { return Err(Malformed) };
         (self.document, self.rules, self.state) = (document, rules, state);
         self.vitals = Vitals::loaded(version);
+        self.sightings.note(&self.state);
         self.note_merged();
         Ok(())
     }

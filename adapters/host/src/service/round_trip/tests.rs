@@ -4,6 +4,7 @@ use super::*;
 use crate::client::group::SignedRequest;
 use crate::client::session::{Asking, Next, Work};
 use crate::service::application::laws::{self, without_quorum};
+use crate::service::application::shape::tests::{Rare, rare};
 use crate::service::application::{Application, Class, Command, Hosted, Response};
 use crate::service::codec::Serde;
 use crate::service::queries::reply_to;
@@ -97,11 +98,12 @@ fn a_field_that_only_one_direction_has_is_refused() {
     is_refused(&Crossed { _paid: 0, owed: 5 }, "`Crossed.owed` is written");
 }
 
+fn trimmed<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    String::deserialize(from).map(|it| it.trim().to_owned())
+}
+
 #[test]
 fn what_is_read_where_it_was_written_keeps_its_bytes() {
-    fn trimmed<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
-        String::deserialize(from).map(|it| it.trim().to_owned())
-    }
     #[derive(Serialize, Deserialize)]
     enum Order {
         #[serde(rename(serialize = "out", deserialize = "in"))]
@@ -120,6 +122,98 @@ fn what_is_read_where_it_was_written_keeps_its_bytes() {
     keeps_its_bytes(&Order::Renamed(f64::NAN, map, (0..50).collect()));
     let at = (Stamp::ZERO, BTreeMap::from([(1, Some(()))]));
     keeps_its_bytes(&Order::Named { _cache: 1, name: " tea ".to_owned(), at });
+}
+
+#[test]
+fn a_trimmed_text_is_not_refused_for_what_stands_beside_it() {
+    #[derive(Serialize, Deserialize)]
+    #[serde(rename_all(serialize = "camelCase"))]
+    struct Guest {
+        #[serde(deserialize_with = "trimmed")]
+        last_name: String,
+    }
+    #[derive(Serialize, Deserialize)]
+    struct Line(Rare, #[serde(deserialize_with = "trimmed")] String);
+    keeps_its_bytes(&Guest { last_name: " Lee".to_owned() });
+    keeps_its_bytes(&Line(rare(), " tea".to_owned()));
+}
+
+#[test]
+fn a_variant_behind_a_private_format_is_named() {
+    is_refused(&(rare(), Till::Sell(3)), "`Till::Sell`");
+}
+
+#[test]
+fn a_type_that_needs_names_or_tags_is_refused() {
+    #[derive(Serialize, Deserialize)]
+    struct Inner {
+        count: u8,
+    }
+    #[derive(Serialize, Deserialize)]
+    struct Flat {
+        #[serde(flatten)]
+        inner: Inner,
+    }
+    #[derive(Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum Untagged {
+        Count(u8),
+    }
+    #[derive(Serialize, Deserialize)]
+    #[serde(tag = "kind")]
+    enum Tagged {
+        Open,
+    }
+    #[derive(Serialize, Deserialize)]
+    #[serde(tag = "kind", content = "content")]
+    enum Adjacent {
+        Count(u8),
+    }
+    is_refused(&Some(Flat { inner: Inner { count: 0 } }), "`flatten`");
+    is_refused(&vec![Untagged::Count(0)], "`untagged`");
+    is_refused(&(1, Box::new(Tagged::Open)), "`tag`");
+    is_refused(&BTreeMap::from([(1, Adjacent::Count(0))]), "`tag`");
+}
+
+#[test]
+fn no_conversion_and_no_fallback_hides_a_skipped_variant() {
+    #[derive(Clone, Serialize, Deserialize)]
+    #[serde(from = "Till", into = "Till")]
+    struct Converted(Till);
+
+    impl From<Till> for Converted {
+        fn from(it: Till) -> Self {
+            Self(it)
+        }
+    }
+
+    impl From<Converted> for Till {
+        fn from(it: Converted) -> Self {
+            it.0
+        }
+    }
+
+    #[derive(Serialize, Deserialize)]
+    enum Door {
+        #[serde(skip)]
+        _Unread,
+        Locked,
+        #[serde(other)]
+        Unknown,
+    }
+    is_refused(&Converted(Till::Sell(3)), "`Till::Sell`");
+    is_refused(&Door::Locked, "`Door::Locked` is written with a number that is read as `Unknown`");
+    keeps_its_bytes(&Door::Unknown);
+}
+
+#[test]
+fn a_field_that_is_written_in_another_form_is_refused() {
+    fn unsigned<S: serde::Serializer>(it: &i64, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_u64(it.unsigned_abs())
+    }
+    #[derive(Serialize, Deserialize)]
+    struct Price(#[serde(serialize_with = "unsigned")] i64, u8);
+    is_refused(&Price(100, 0), "is read as i64");
 }
 
 /// Keeps its last command, and responds and answers with it.

@@ -13,6 +13,7 @@
 pub(crate) mod blocks;
 pub(crate) mod spool;
 
+use crate::service::application::shape::Sightings;
 use crate::service::application::{Command, Response};
 use crate::service::database::{Commit, Database, Error, OnDisk};
 use crate::service::round_trip;
@@ -30,6 +31,7 @@ use quorate::replica::{Body, Outcome};
 use serde::{Deserialize, Serialize};
 use std::io::{Read, Write};
 use std::path::Path;
+use std::sync::Arc;
 
 /// The subfolder of the data folder that the database gets.
 pub(crate) const FOLDER: &str = "database";
@@ -81,6 +83,7 @@ pub(crate) struct Worker<D: Database> {
     at: Position,
     durable: Index,
     pub(crate) vitals: Vitals,
+    sightings: Arc<Sightings>,
 }
 
 /// The version in these bytes, if this program has it.
@@ -105,6 +108,7 @@ fn hash_of<D: Database>(
 fn apply<D: Database>(
     transaction: &mut D::Transaction,
     vitals: &mut Vitals,
+    sightings: &Sightings,
     at: Position,
     command: &Command<OnDisk<D>>,
 ) -> Result<Response<OnDisk<D>>, Error> {
@@ -124,6 +128,7 @@ fn apply<D: Database>(
         D::apply(transaction, at, own)?
     };
     vitals.trail.add(&response);
+    sightings.note_applied(own, &response);
     Ok(Response::Own(response))
 }
 
@@ -188,7 +193,22 @@ impl<D: Database> Worker<D> {
         } else {
             Vitals::loaded(version)
         };
-        Ok(Self { database, sessions, most_sessions, owner, at, durable: Index::ZERO, vitals })
+        let sightings = Arc::default();
+        Ok(Self {
+            database,
+            sessions,
+            most_sessions,
+            owner,
+            at,
+            durable: Index::ZERO,
+            vitals,
+            sightings,
+        })
+    }
+
+    /// Lets a node take examples from the commands and responses.
+    pub(crate) fn showing(self, sightings: Arc<Sightings>) -> Self {
+        Self { sightings, ..self }
     }
 
     /// The last applied entry, and the last durable one.
@@ -214,8 +234,10 @@ impl<D: Database> Worker<D> {
             }
             let at = Position { entry, stamp };
             let clients = self.sessions.apply(at, &body, |command| {
-                guarded(|| apply::<D>(&mut transaction, &mut self.vitals, at, command))
-                    .map_err(|it| Panicked(entry.index, it))?
+                guarded(|| {
+                    apply::<D>(&mut transaction, &mut self.vitals, &self.sightings, at, command)
+                })
+                .map_err(|it| Panicked(entry.index, it))?
             })?;
             changed.extend(clients.into_iter().flatten());
             self.at = at;

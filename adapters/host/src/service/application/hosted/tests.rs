@@ -5,7 +5,7 @@ use quorate::codec::decode_all;
 use quorate::crdt::Actor;
 use quorate::id::{EntryId, Slot, Term};
 use serde::Deserialize;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 fn in_log(index: u64) -> Position {
     let entry = EntryId::new(Term::new(1), Index::new(index));
@@ -124,4 +124,42 @@ fn members_know_a_due_command_in_whatever_order_its_hash_set_is() {
     state.set_rules_number(RulesNumber::NEWEST);
     assert_eq!(state.apply(in_log(2), &due), Response::Own(()));
     assert_eq!(state.apply(in_log(3), &Command::Own(None)), Response::NotCertified);
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Shop {
+    tags: HashSet<u8>,
+    #[serde(serialize_with = "as_pairs")]
+    shelves: HashMap<(u8, u8), u8>,
+}
+
+fn as_pairs<S: serde::Serializer>(all: &HashMap<(u8, u8), u8>, to: S) -> Result<S::Ok, S::Error> {
+    to.collect_seq(all.iter())
+}
+
+impl Application for Shop {
+    type Command = u8;
+    type Response = ();
+    type Query = ();
+    type Answer = ();
+
+    fn apply(&mut self, _: Position, count: &u8) {
+        self.tags.extend(0..*count);
+        self.shelves.extend((0..*count).map(|it| ((it, it), 1)));
+    }
+
+    fn answer(&self, (): &()) {}
+}
+
+/// A hybrid group certifies only such a snapshot, and stops without one.
+#[test]
+fn members_with_hash_collections_make_the_same_snapshot() {
+    let snapshot = || {
+        let mut state = Hosted::<Shop>::new(true);
+        let mut bytes = Vec::new();
+        state.apply(in_log(1), &Command::Own(20));
+        state.snapshot(&mut bytes).unwrap();
+        bytes
+    };
+    assert_eq!(snapshot(), snapshot());
 }

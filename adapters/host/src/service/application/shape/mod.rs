@@ -3,14 +3,18 @@
 //! Two shapes fit if neither misreads the bytes of the other. So a name may change, unless it was that of another place, and an enum may
 //! have further variants at its end. What cannot be traced fits everything.
 
+mod examples;
+mod learner;
 mod probe;
 mod program;
 mod reading;
 mod samples;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod trace;
 
+pub(crate) use examples::{Examples, Sightings};
+pub(crate) use learner::Learner;
 pub use program::check_upgrade;
 pub(crate) use program::{Interface, Program, Stored};
 
@@ -79,6 +83,12 @@ impl Form {
 impl Shape {
     fn at(&self, place: usize) -> &Form {
         self.0.get(place).unwrap_or(&Form::Unknown)
+    }
+
+    /// Whether an element of a tuple is unknown that a value of the one before it may show.
+    fn has_gap(&self) -> bool {
+        let is_hidden = |it: &Part| it.names.is_empty() && *self.at(it.form) == Form::Unknown;
+        self.0.iter().any(|it| matches!(it, Form::Fields(all) if all.iter().skip(1).any(is_hidden)))
     }
 
     /// Compares this program's shape of the type `name` with another one. With `is_later`, it must have all variants of that.

@@ -1,7 +1,7 @@
 //! A `Deserializer` that follows a path into a type, and fails with what the type asks for there.
 //!
 //! It needs no value of a field to reach the next one. So a type that refuses to be traced hides only itself. In a tuple it needs a value
-//! of each earlier element, which `samples.rs` provides.
+//! of each earlier element, which `samples.rs` guesses, or `examples.rs` provides.
 
 use serde::de::{self, DeserializeSeed, Deserializer, IntoDeserializer as _, Visitor};
 use std::any::type_name;

@@ -1,6 +1,6 @@
 //! What a program tells its data folder and its clients about its types, and which other programs fit.
 
-use super::Shape;
+use super::{Examples, Shape};
 use crate::service::Service;
 use crate::service::application::Application;
 use crate::service::sealed::SEALED;
@@ -25,7 +25,7 @@ fn is_unnamed(kind: &str) -> bool {
 }
 
 /// What a data folder keeps of the last program that has opened it.
-#[derive(PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Stored {
     kind: String,
     pub(crate) version: u32,
@@ -33,47 +33,75 @@ pub(crate) struct Stored {
     response: Shape,
     /// For each version in whose form the folder may have a state.
     states: Vec<(u32, Shape)>,
+    /// The [examples](super::examples) without which the shapes would have gaps. The file has them after the other fields.
+    #[serde(skip)]
+    pub(crate) examples: Vec<Vec<u8>>,
+}
+
+impl Stored {
+    pub(super) fn has_gap(&self) -> bool {
+        let states = self.states.iter().map(|it| &it.1);
+        states.chain([&self.command, &self.response]).any(Shape::has_gap)
+    }
 }
 
 /// The stored types of an application.
+#[derive(Clone, Copy)]
 pub(crate) struct Program {
-    own: Stored,
-    state: fn(u32) -> Shape,
+    kind: &'static str,
+    version: u32,
+    command: fn(usize, &mut Examples) -> Shape,
+    response: fn(usize, &mut Examples) -> Shape,
+    /// Takes a version.
+    state: fn(u32, &mut Examples) -> Shape,
+}
+
+fn state_of<A: Application>(version: u32, examples: &mut Examples) -> Shape {
+    match (version < A::version()).then(|| A::former_state(version)).flatten() {
+        _ if A::IS_DETACHED => Shape::default(),
+        Some(former) => (former.shape)(STORED, examples),
+        None => Shape::with::<A>(STORED, examples),
+    }
 }
 
 impl Program {
     pub(crate) fn of<A: Application>() -> Self {
-        let (command, response) =
-            (Shape::of::<A::Command>(STORED), Shape::of::<A::Response>(STORED));
-        let state =
-            |version| match (version < A::version()).then(|| A::former_state(version)).flatten() {
-                _ if A::IS_DETACHED => Shape::default(),
-                Some(former) => (former.shape)(STORED),
-                None => Shape::of::<A>(STORED),
-            };
-        let own = Stored {
-            kind: A::KIND.to_owned(),
+        Self {
+            kind: A::KIND,
             version: A::version(),
-            command,
-            response,
-            states: Vec::new(),
-        };
-        Self { own, state }
+            command: Shape::with::<A::Command>,
+            response: Shape::with::<A::Response>,
+            state: state_of::<A>,
+        }
     }
 
     /// What a folder keeps from now on, or why this program would misread it.
     pub(crate) fn after(self, stored: Option<&Stored>) -> Result<Stored, String> {
-        stored.map_or(Ok(()), |it| self.check(it))?;
-        let earlier = stored.iter().flat_map(|it| &it.states).map(|it| it.0);
-        let all: SortedSet<_> =
-            earlier.filter(|it| *it < self.own.version).chain([1, self.own.version]).collect();
-        let states =
-            all.iter().skip(all.len().saturating_sub(VERSIONS)).map(|it| (*it, (self.state)(*it)));
-        Ok(Stored { states: states.collect(), ..self.own })
+        let own = self.traced(stored, Vec::new());
+        stored.map_or(Ok(()), |it| self.check(&own, it))?;
+        Ok(own)
     }
 
-    fn check(&self, stored: &Stored) -> Result<(), String> {
-        let Stored { kind, version, command, response, .. } = &self.own;
+    /// The shapes of this program, with the versions and the examples of a folder, and with further examples.
+    pub(super) fn traced(self, stored: Option<&Stored>, further: Vec<Vec<u8>>) -> Stored {
+        let kept = stored.iter().flat_map(|it| &it.examples).cloned();
+        let mut examples = Examples::new(kept.chain(further).collect());
+        let earlier = stored.iter().flat_map(|it| &it.states).map(|it| it.0);
+        let all: SortedSet<_> =
+            earlier.filter(|it| *it < self.version).chain([1, self.version]).collect();
+        let versions = all.iter().skip(all.len().saturating_sub(VERSIONS));
+        Stored {
+            kind: self.kind.to_owned(),
+            version: self.version,
+            command: (self.command)(STORED, &mut examples),
+            response: (self.response)(STORED, &mut examples),
+            states: versions.map(|it| (*it, (self.state)(*it, &mut examples))).collect(),
+            examples: Vec::from_iter(examples.used),
+        }
+    }
+
+    fn check(self, own: &Stored, stored: &Stored) -> Result<(), String> {
+        let Stored { kind, version, command, response, .. } = own;
         // An application may get its name with any release.
         let has_no_name = is_unnamed(&stored.kind) || is_unnamed(kind) && *version < stored.version;
         if *kind != stored.kind && !has_no_name {
@@ -89,9 +117,10 @@ impl Program {
         command.fits(&stored.command, "Command", is_later)
             .and_then(|()| response.fits(&stored.response, "Response", is_later))
             .map_err(|why| format!("{why}; if it is the same application, undo that change, and add a variant at the end instead"))?;
+        let mut examples = Examples::new(stored.examples.clone());
         stored.states.iter().filter(|it| it.0 <= *version).try_for_each(|(of, shape)| {
             let advice = if of == version { "undo that change, or count `version` up and " } else { "" };
-            (self.state)(*of).fits(shape, "State", is_later).map_err(|why| {
+            (self.state)(*of, &mut examples).fits(shape, "State", is_later).map_err(|why| {
                 format!("{why}; {advice}let `former_state({of})` name a type with the fields of version {of}")
             })
         })
@@ -103,7 +132,7 @@ impl Program {
 /// # Errors
 /// Why it would misread the folder, and what to do.
 pub fn check_upgrade<Old: Application, New: Application>() -> Result<(), String> {
-    Program::of::<New>().check(&Program::of::<Old>().after(None)?)
+    Program::of::<New>().after(Some(&Program::of::<Old>().after(None)?)).map(drop)
 }
 
 /// What a node tells its clients about its service.

@@ -1,7 +1,7 @@
 //! Compares what a value writes with what its type reads.
 
 use super::program::STORED;
-use super::{Form, Part, Shape};
+use super::{Examples, Form, Part, Shape};
 use crate::service::outline::{self, Name, Owner, Sight, Watcher};
 use crate::sorted::SortedMap;
 use serde::Serialize;
@@ -58,7 +58,7 @@ impl Shape {
     /// Why the type may read a part of this value as something else, and what to do. `None` if it reads each part where that is written.
     #[cold]
     pub(crate) fn misreading<T: Serialize + DeserializeOwned>(value: &T) -> Option<String> {
-        let shape = Self::of::<T>(STORED);
+        let shape = Self::with::<T>(STORED, &mut Examples::of(value));
         let mut reading = Reading { shape: &shape, faults: SortedMap::new() };
         let shown = outline::show(value, &mut reading, Place { form: 0, site: Site::default() });
         let fault = reading.faults.values().next().cloned();
@@ -66,8 +66,13 @@ impl Shape {
     }
 }
 
+/// `rename_all` may give a name another case in one direction.
 fn position_of(name: Name, all: &[Part]) -> Option<usize> {
-    all.iter().position(|part| part.names.iter().any(|it| it == name))
+    let letters = |it: &str| it.replace(['_', '-'], "").to_lowercase();
+    let exact = all.iter().position(|part| part.names.iter().any(|it| it == name));
+    exact.or_else(|| {
+        all.iter().position(|part| part.names.iter().any(|it| letters(it) == letters(name)))
+    })
 }
 
 /// The name of a field or a variant, or else its number.

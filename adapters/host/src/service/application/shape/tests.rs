@@ -62,7 +62,7 @@ fn what_keeps_the_encoding_or_cannot_be_traced_fits() {
 /// A text that is checked when it is decoded, as dates and addresses are.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(try_from = "String")]
-struct Checked<const SEPARATOR: char, const PARTS: usize>(String);
+pub(crate) struct Checked<const SEPARATOR: char, const PARTS: usize>(String);
 
 impl<const SEPARATOR: char, const PARTS: usize> TryFrom<String> for Checked<SEPARATOR, PARTS> {
     type Error = &'static str;
@@ -87,7 +87,11 @@ impl<const LENGTH: usize> TryFrom<Vec<u8>> for Id<LENGTH> {
 type Date = Checked<'-', 3>;
 type Mail = Checked<'@', 2>;
 /// The tracer finds no value of it.
-type Rare = Checked<'|', 2>;
+pub(crate) type Rare = Checked<'|', 2>;
+
+pub(crate) fn rare() -> Rare {
+    Checked("a|b".to_owned())
+}
 
 types! {
     struct Guest { id: Id<20>, mail: Mail, visits: NonZeroU8 }
@@ -103,9 +107,32 @@ fn a_type_that_checks_its_content_hides_nothing_behind_it() {
     names(compared::<Old, Booking<i64, u64, u64>>(), "`It.Book.1` is i64");
     names(compared::<Old, Booking<u64, i64, u64>>(), "`It.Pay.2` is i64");
     names(compared::<Old, Booking<u64, u64, i64>>(), "`It.Extend.2.1` is i64");
+    names(compared::<(String, u64), (String, i64)>(), "`It.1` is i64");
     names(compared::<Row<u64>, Row<i64>>(), "`It.2` is i64");
     names(compared::<BTreeMap<Rare, Row<u64>>, BTreeMap<Rare, Row<i64>>>(), "`It.1.2` is i64");
     names(compared::<Named<u64>, Named<i64>>(), "`It.amount` is i64");
+}
+
+types! {
+    struct Sealed { rare: Rare, rest: Vec<u8> }
+    enum Sale<A, B> { Unused(Checked<'%', 2>, u8), Sell(u8, Sealed, A, Option<(Checked<'^', 2>, B)>) }
+}
+
+#[test]
+fn a_private_format_hides_nothing_once_a_value_has_it() {
+    fn shape<A: DeserializeOwned, B: DeserializeOwned>(examples: &mut Examples) -> Shape {
+        Shape::with::<Sale<A, B>>(99, examples)
+    }
+    let sealed = Sealed { rare: rare(), rest: vec![7; 5_000] };
+    let value = Sale::Sell(9, sealed, 100_u64, Some((Checked("a^b".to_owned()), 100_u64)));
+    let mut examples = Examples::of(&value);
+    let old = shape::<u64, u64>(&mut examples);
+
+    let mut kept = Examples::new(Vec::from_iter(examples.used));
+    assert_eq!(kept.offered, [b"\x03a^b", b"\x03a|b"]);
+    assert_eq!(shape::<u64, u64>(&mut kept), old);
+    names(shape::<i64, u64>(&mut kept).fits(&old, "It", true), "`It.Sell.2` is i64");
+    names(shape::<u64, i64>(&mut kept).fits(&old, "It", true), "`It.Sell.3.1` is i64");
 }
 
 /// Released programs see nothing behind a date.
@@ -122,7 +149,10 @@ fn the_shapes_of_released_programs_fit_in_both_directions() {
 /// A version with the state and the answer `S`, the command `C`, and the former state `F`.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(transparent)]
-struct App<const VERSION: u32, S, C, F = S>(Option<S>, #[serde(skip)] PhantomData<(C, F)>);
+pub(crate) struct App<const VERSION: u32, S, C, F = S>(
+    Option<S>,
+    #[serde(skip)] PhantomData<(C, F)>,
+);
 
 impl<const VERSION: u32, S, C, F> Default for App<VERSION, S, C, F> {
     fn default() -> Self {
@@ -130,7 +160,10 @@ impl<const VERSION: u32, S, C, F> Default for App<VERSION, S, C, F> {
     }
 }
 
-trait Data: Clone + Debug + Serialize + DeserializeOwned + Send + 'static {}
+pub(crate) trait Data:
+    Clone + Debug + Serialize + DeserializeOwned + Send + 'static
+{
+}
 impl<T: Clone + Debug + Serialize + DeserializeOwned + Send + 'static> Data for T {}
 
 impl<const VERSION: u32, S: Data, C: Data, F: Data> Application for App<VERSION, S, C, F> {

@@ -4,7 +4,7 @@
 
 use super::probe::{Filler, Names, Probe, Seen, Step};
 use super::samples::{self, FILLERS};
-use super::{Form, Part, Shape};
+use super::{Examples, Form, Part, Shape};
 use crate::sorted::SortedMap;
 use serde::de::DeserializeOwned;
 use std::collections::VecDeque;
@@ -15,7 +15,7 @@ const DEPTH: usize = 32;
 /// For how many parts of a type the tracer looks for a value.
 const SAMPLES: usize = 1 << 12;
 
-struct Tracer {
+struct Tracer<'a> {
     ask: fn(Probe<'_>) -> Option<Seen>,
     forms: Vec<Form>,
     /// The places of the forms that are the same wherever they occur.
@@ -27,15 +27,21 @@ struct Tracer {
     samples: SortedMap<Vec<Step>, Option<Vec<u8>>>,
     /// The structs and enums of which a value is being made. One may contain itself.
     making: Vec<Seen>,
+    examples: &'a mut Examples,
 }
 
 impl Shape {
     /// The shape of a type. Beyond about so many parts, the inner ones are unknown.
     pub(crate) fn of<T: DeserializeOwned>(parts: usize) -> Self {
-        Self::traced(|probe| T::deserialize(probe).err(), parts)
+        Self::with::<T>(parts, &mut Examples::default())
     }
 
-    fn traced(ask: fn(Probe<'_>) -> Option<Seen>, room: usize) -> Self {
+    /// The same, with what lies behind the types that take one of these examples.
+    pub(crate) fn with<T: DeserializeOwned>(parts: usize, examples: &mut Examples) -> Self {
+        Self::traced(|probe| T::deserialize(probe).err(), parts, examples)
+    }
+
+    fn traced(ask: fn(Probe<'_>) -> Option<Seen>, room: usize, examples: &mut Examples) -> Self {
         let mut it = Tracer {
             ask,
             forms: Vec::new(),
@@ -44,6 +50,7 @@ impl Shape {
             room,
             samples: SortedMap::new(),
             making: Vec::new(),
+            examples,
         };
         let whole = it.see(&[]);
         it.place(whole, Vec::new());
@@ -54,7 +61,7 @@ impl Shape {
     }
 }
 
-impl Tracer {
+impl Tracer<'_> {
     fn see(&mut self, path: &[Step]) -> Seen {
         let seen = FILLERS.into_iter().find_map(|it| self.probe(path, Filler::Same(it), None));
         seen.or_else(|| {
@@ -102,6 +109,11 @@ impl Tracer {
             let seen = self.see(&path);
             let made = self.made(seen, &path);
             made.iter().chain(&samples::usual(seen)).find_map(|it| taken(self, it))
+        });
+        let sample = sample.or_else(|| {
+            let example = self.examples.offered.iter().find_map(|it| taken(self, it))?;
+            self.examples.used.insert(example.clone());
+            Some(example)
         });
         self.samples.insert(path, sample.clone());
         sample
