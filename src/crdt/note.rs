@@ -17,9 +17,9 @@ impl<K, T> Delta<K, T> {
 }
 
 impl<K, T> Document<K, T> {
-    /// Zero if there has never been one. `None` if the progress of a transfer has replaced it.
+    /// `None` if there has never been one, or if the progress of a transfer has replaced it.
     pub(crate) fn note(&self) -> Option<u64> {
-        let progress = self.received.unwrap_or(Progress::START);
+        let progress = self.received?;
         (progress.upto == Dot::FIRST).then_some(progress.forgotten)
     }
 

@@ -199,6 +199,24 @@ fn the_records_say_how_long_a_member_has_taken_changes() {
     }
 }
 
+/// Version 0.1.2 has stored the log's document with the member's changes, and nothing else.
+#[test]
+fn records_that_do_not_say_how_long_leave_no_time_until_they_are_merged() {
+    let mut world = World::new();
+    world.commit(&add("visits", 1));
+    let mut records = world.log.document().clone();
+    let actor = Actor::new(Slot::new(1), Index::ZERO);
+    let part = records.missing(&Wanted::default(), 100).unwrap();
+    let place = &part.delta.values().next().unwrap().1;
+    records.join(&records.add(records.next(actor, Stamp::ZERO), place, 1).unwrap()).unwrap();
+    world.degraded[ALONE] = Degraded::new(Config::new(), actor).restored(&world.log, records);
+    world.split();
+    assert_eq!(world.write_alone(&add("visits", 1)), Err(Refused::Diverged));
+    world.merge();
+    world.split();
+    assert_eq!(world.write_alone(&add("visits", 1)), Ok(Response::Count(3)));
+}
+
 /// Each incarnation leaves a share of a counter and an element. One replica follows every change, and one comes at the end.
 #[test]
 fn actors_retire_and_their_values_stay() {
