@@ -56,6 +56,11 @@ impl<K: Codec, T: Codec> Delta<K, T> {
         weigh(bytes, self.removals.len(), names).saturating_add(around(actors))
     }
 
+    /// Whether it writes nothing but what a deleted counter leaves.
+    pub(crate) fn only_removes(&self) -> bool {
+        self.values.iter().all(|it| it.2.is_reset())
+    }
+
     /// Whether no part of its transfer comes before this one.
     pub(crate) fn is_first(&self) -> bool {
         match self.link.first() {
@@ -103,6 +108,13 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
         let has = |actor| if actor == Actor::LOG { Dot::LATEST } else { log.seen.of(actor) };
         let names = if self.history.reaches(has) { 0 } else { self.values.len() };
         weigh(weight, 0, names) <= bytes
+    }
+
+    /// Whether the changes of members that `log` lacks [only remove](Delta::only_removes).
+    pub(crate) fn only_removes_from(&self, log: &Self) -> bool {
+        let members = self.seen.iter().map(|it| it.0).filter(|it| *it != Actor::LOG);
+        let mut written = members.flat_map(|it| self.written_by(it, log.seen.of(it)));
+        written.all(|(dot, place)| self.value(dot, place).is_none_or(Value::is_reset))
     }
 
     /// Whether an actor has added its part of the values for which `log` has room, if each of so many members gets an equal part.

@@ -11,18 +11,18 @@
 //! **Rules**
 //!
 //! 1. A change is on the disk before its client is answered, and before another member receives it.
-//! 2. A member refuses further changes after [`Config::longest`], or once they take [`Config::bytes`]. A restart renews neither while the
-//!    member has a copy: `spent`.
+//! 2. A member refuses further changes after [`Config::longest`], or once they take [`Config::bytes`]. Once a client has asked it for a
+//!    change, a restart renews neither: `spent`.
 //! 3. The copy contains everything that the replica has applied, so a read never goes back: `Degraded::settle`.
 //! 4. The copy is dropped only when the replica has applied all of its changes, and no other member has said lately that it has
-//!    more.
+//!    more. If its records count time, the member must also know a leader.
 //! 5. A record on the disk contains everything that the records before it lack, also from the log: `Degraded::record`.
 //! 6. A restarted member is degraded only if its changes were on the disk, or once it has applied those that it ever took.
 //! 7. A leader merges changes once it has applied an entry of its own term, because only then its state contains everything that
 //!    was committed before. It needs no copy and no disk for those of other members: `merger`.
 //! 8. A member with a quorum takes over another one's changes that have waited for [`Config::after`], and passes them on to the leader.
 //! 9. Before the copy learns that an actor has retired, the host keeps that actor's changes that the log may lack: `keep_retiring`.
-//! 10. A copy refuses a value with which its merge would not fit, as far as the member knows the log. Where all members can add a value at the
+//! 10. A copy refuses a value with which its merge might not fit, as far as the member knows the log. Where all members can add a value at the
 //!     same place, each gets an equal part of the values that the log's document has room for.
 //! 11. Changes for which the log has no room stay with their member, which says so once. The leader checks each part again: `room`. It pauses
 //!     between merges that have no effect: `attempts`.
@@ -108,6 +108,8 @@ pub struct Degraded<S: Mergeable> {
     applied: Index,
     applies_from: Index,
     copy: Option<Copied<S>>,
+    /// Whether it has refused a change as too late, and has no records that say so. A refused step outputs nothing.
+    must_begin: bool,
     exchange: Exchange,
     held: Held,
     leads: bool,
@@ -139,6 +141,7 @@ impl<S: Mergeable> Degraded<S> {
             applied: Index::ZERO,
             applies_from: Index::ZERO,
             copy: None,
+            must_begin: false,
             exchange: Exchange::new(config.exchange),
             held: Map::new(),
             leads: false,
@@ -154,8 +157,8 @@ impl<S: Mergeable> Degraded<S> {
     }
 
     /// Takes over the records on the disk after a restart: the document, with all changes joined that were stored after it. They also
-    /// say how much of [`Config::longest`] and [`Config::bytes`] is used. Version 0.1.2 has not stored that, so its
-    /// records count as if nothing were.
+    /// say how much of [`Config::longest`] and [`Config::bytes`] is used. Version 0.1.2 has not stored that, so with its
+    /// records a member takes no further change until the group has merged them.
     #[must_use]
     pub fn restored(mut self, state: &S, mut document: Document<S::Place, S::Data>) -> Self {
         self.restore(state, &mut document);
@@ -187,13 +190,13 @@ impl<S: Mergeable> Degraded<S> {
         self.is_on
     }
 
-    /// The state with all changes that this member knows. None if the replica has all of them.
+    /// The state with all changes that this member knows. If it is None, the replica has all of them.
     #[must_use]
     pub fn state(&self) -> Option<&S> {
         self.copy.as_ref().map(|it| &it.state)
     }
 
-    /// The document with all changes that this member knows. None if the replica has all of them.
+    /// The document with all changes that this member knows. If it is None, the replica has all of them.
     #[must_use]
     pub fn document(&self) -> Option<&Document<S::Place, S::Data>> {
         self.state().map(S::document)
@@ -242,7 +245,8 @@ impl<S: Mergeable> Machine for Degraded<S> {
         let copied = if self.leads { self.merger.deadline() } else { copied };
         let lost_at = self.lost_at.filter(|_| !self.is_lost);
         let next = lost_at.map(|at| at.after(self.config.after)).or(self.leader_expires_at);
-        copied.into_iter().chain(next).chain(self.next_note()).min()
+        let record_at = if self.must_begin { Some(Instant::ORIGIN) } else { self.next_note() };
+        copied.into_iter().chain(next).chain(record_at).min()
     }
 
     fn max_outputs(&self) -> usize {
@@ -323,6 +327,7 @@ impl<S: Mergeable> Degraded<S> {
             return Ok(());
         }
         if self.is_overdue(now.mono) || self.diverged() >= self.config.bytes {
+            self.must_begin = self.copy.is_none() && self.config.longest > Span::ZERO;
             return Err(Refused::Diverged);
         }
         let weight = usize::try_from(S::weight(command)).unwrap_or(usize::MAX).max(beside.weight);
@@ -437,10 +442,14 @@ impl<S: Mergeable> Degraded<S> {
         out: &mut X,
     ) {
         let is_current = present.leader.is_some() && self.applied >= self.applies_from;
-        if self.copy.is_some() || !is_current || now < self.sweeps_at {
+        if !is_current || now < self.sweeps_at {
             return;
         }
         let log = present.state.document();
+        // A member also has a copy while another one's changes wait, perhaps for this room.
+        if self.document().is_some_and(|it| !log.seen().includes(it.seen())) {
+            return;
+        }
         let change = log.sweep(log.next(log.seen().successor_of(self.me), Stamp::ZERO));
         if change.as_ref().is_none_or(|it| it.removed() < PART) {
             self.sweeps_at = now.after(BETWEEN_SWEEPS);
@@ -465,6 +474,9 @@ impl<S: Mergeable> Degraded<S> {
             return self.merger.wait(now);
         }
         let log = present.state.document();
+        if !self.leads {
+            self.merger.resume(now, log);
+        }
         let own = self.copy.as_ref().filter(|_| self.stored >= self.written);
         let own = own.map(|it| it.state.document());
         let Some(wanted) = self.merger.settle(now, log, (present.me, own), out) else { return };
@@ -488,6 +500,9 @@ impl<S: Mergeable> Degraded<S> {
         out: &mut X,
     ) {
         let log = present.state.document();
+        if core::mem::take(&mut self.must_begin) && self.is_on {
+            self.begin(present, out);
+        }
         if let Some(copy) = &mut self.copy {
             copy.follow(log, out);
             if self.is_on && copy.applied != present.applied {
@@ -503,22 +518,13 @@ impl<S: Mergeable> Degraded<S> {
                 let mut split = Split { out, has_joined: false, part: None };
                 self.exchange.ask(now, copy.state.document(), &mut split);
             }
-            if log.seen().includes(copy.state.document().seen())
-                && (present.leads || now >= copy.kept_until)
-            {
-                // All changes are in the log, and so durable.
-                (self.copy, self.stored) = (None, self.written);
-                self.applies_from = present.applied;
-                out.push(Output::Forget);
-            }
         }
         if self.next_note().is_some_and(|at| at <= now) {
             self.note(now, out);
         }
+        self.drop_merged_copy(now, present, out);
         if present.leads {
             self.merge(now, present, beside, out);
-        } else if self.leads {
-            self.merger.resign();
         }
         self.leads = present.leads;
         let durable = |held: &Held| held.iter().find(|it| it.1.0 <= self.stored).map(|it| *it.0);

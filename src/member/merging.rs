@@ -95,7 +95,7 @@ impl<M: Mode<State: Mergeable>> Member<Merging<M>> {
         self.mode.is_degraded()
     }
 
-    /// The state with the changes that the log lacks, while this member knows any.
+    /// The state with the changes that the log lacks. If it is `None`, this member knows none.
     pub fn unmerged(&self) -> Option<&M::State> {
         self.mode.degraded.as_ref()?.state()
     }

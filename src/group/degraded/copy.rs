@@ -109,6 +109,32 @@ impl<S: Mergeable> Degraded<S> {
         })
     }
 
+    /// Rule 4. A copy that stays although the log has all its changes counts against no bound that a merge would have renewed.
+    pub(super) fn drop_merged_copy<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(
+        &mut self,
+        now: Instant,
+        present: &Present<'_, S>,
+        out: &mut X,
+    ) {
+        let Some(copy) = &mut self.copy else { return };
+        if !present.state.document().seen().includes(copy.state.document().seen()) {
+            return;
+        }
+        copy.bytes = 0;
+        if present.leader.is_none() && copy.noted.time > Span::ZERO {
+            return;
+        }
+        if !present.leads && now < copy.kept_until {
+            copy.earlier = Span::ZERO;
+            return self.store_spent(Spent::NOTHING, out);
+        }
+        // All changes are in the log, and so durable.
+        self.copy = None;
+        self.stored = self.written;
+        self.applies_from = present.applied;
+        out.push(Output::Forget);
+    }
+
     /// Outputs a record of the copy, with everything that the records before it lack.
     pub(super) fn record<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(&mut self, out: &mut X) {
         let Some(copy) = self.copy.as_mut().filter(|it| it.has_news()) else { return };

@@ -3,6 +3,8 @@
 //! A member that has such changes keeps saying what it has seen. The leader asks one member at a time for what the log lacks, submits
 //! the part that comes, and asks again once the log has it. The log's document holds the parts back until the last one, so another leader
 //! continues where this one was.
+//!
+//! The turns outlast a term, because a merge may take many epochs, and the first part of another member would replace those that wait.
 
 use super::Output;
 use super::attempts::Attempts;
@@ -45,7 +47,6 @@ pub(super) struct Merger {
     turn: Option<Turn>,
     /// The member that had the last turn.
     last: Option<Slot>,
-    /// They outlast a term, because a long merge ends epochs.
     attempts: Attempts,
 }
 
@@ -54,9 +55,13 @@ impl Merger {
         Self { config, offers: Map::new(), turn: None, last: None, attempts: Attempts::NONE }
     }
 
-    /// This member leads no more. What it has submitted may be lost.
-    pub(super) fn resign(&mut self) {
-        *self = Self { attempts: self.attempts, ..Self::new(self.config) };
+    /// This member leads again. A part that the log lacks by now may be lost.
+    pub(super) fn resume<K: Part, T: Part>(&mut self, now: Instant, log: &Document<K, T>) {
+        let Some(turn) = &mut self.turn else { return };
+        if turn.step == Step::Submitted(log.progress()) {
+            turn.all_after = None;
+            turn.step = Step::AskAt(now);
+        }
     }
 
     /// The group has no quorum, which explains why merges have had no effect.

@@ -3,6 +3,10 @@
 //! The parts of a merge are in each snapshot until the last one has come, and that may never happen. So a merge leaves a *reserve* for what
 //! ordinary commands add meanwhile: values up to the limit of the document, the records of removals, and sessions. The reserve is at most a
 //! third of the limit. If these can take more, they can outgrow a snapshot without any merge.
+//!
+//! A merge that only removes is a way out of a full state, so it may take half of what is left, also of the reserve.
+//!
+//! A copy takes less than fits. The sessions and the records of removals grow until its merge, and no client can remove them.
 
 use super::hosting::{Beside, Obstacle};
 use super::{Degraded, Output, Present};
@@ -22,20 +26,32 @@ const AROUND_COMMAND: usize = 112;
 /// The room for one merge, in the place of the parts that wait.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Room {
-    free: usize,
+    /// The bytes up to the limit, with the reserve.
+    left: usize,
     reserve: usize,
     limit: u32,
 }
 
 impl Room {
-    const ANY: Self = Self { free: usize::MAX, reserve: 0, limit: u32::MAX };
+    const ANY: Self = Self { left: usize::MAX, reserve: 0, limit: u32::MAX };
+
+    /// The most that a merge may weigh.
+    fn for_merge(self, only_removes: bool) -> usize {
+        let free = self.left.saturating_sub(self.reserve);
+        if only_removes { free.max(self.left / 2) } else { free }
+    }
+
+    /// The most that a copy lets its changes weigh.
+    fn for_copy(self, only_removes: bool) -> usize {
+        (self.for_merge(only_removes) / 4).saturating_mul(3)
+    }
 
     /// Whether a part may enter the log. A first one replaces those that wait, and may use the reserve until it has.
     pub(super) fn takes<K: Part, T: Part>(self, log: &Document<K, T>, part: &Delta<K, T>) -> bool {
         let weight = part.weight();
-        let borrowed = if part.is_first() { self.reserve } else { 0 };
-        weight <= self.free
-            && weight.saturating_add(log.staged_weight()) <= self.free.saturating_add(borrowed)
+        let most = self.for_merge(part.only_removes());
+        let with_staged = if part.is_first() { self.left } else { most };
+        weight <= most && weight.saturating_add(log.staged_weight()) <= with_staged
     }
 
     /// Whether a member's copy may take over another member's part. Their changes can only be merged together afterwards.
@@ -46,7 +62,13 @@ impl Room {
         part: &Delta<K, T>,
     ) -> bool {
         let staged = if part.is_first() { 0 } else { copy.staged_weight() };
-        copy.merges_within(log, self.free.saturating_sub(staged).saturating_sub(part.weight()))
+        let most = self.for_copy(part.only_removes() && copy.only_removes_from(log));
+        copy.merges_within(log, most.saturating_sub(staged).saturating_sub(part.weight()))
+    }
+
+    /// Whether the log has room for all changes of a copy.
+    fn holds<K: Part, T: Part>(self, copy: &Document<K, T>, log: &Document<K, T>) -> bool {
+        copy.merges_within(log, self.for_merge(copy.only_removes_from(log)))
     }
 
     pub(super) const fn lack(self) -> Event {
@@ -87,18 +109,14 @@ impl Gauge {
         let log = present.state.document();
         if let Some(last) = self.last.filter(|it| it.applied == present.applied || now < it.until) {
             let grown = log.bytes().saturating_sub(last.document);
-            return Room { free: last.room.free.saturating_sub(grown), ..last.room };
+            return Room { left: last.room.left.saturating_sub(grown), ..last.room };
         }
         let size = replica.size();
         let waiting = log.staged_bytes().saturating_add(beside.pieces);
         let left = size.left.map_or(0, |it| it.saturating_add(waiting));
         let to_come = log.bytes_to_come().saturating_add(size.sessions.saturating_mul(SESSION));
         let reserve = to_come.min(size.limit / 3);
-        let room = Room {
-            free: left.saturating_sub(reserve),
-            reserve,
-            limit: size.limit.try_into().unwrap_or(u32::MAX),
-        };
+        let room = Room { left, reserve, limit: size.limit.try_into().unwrap_or(u32::MAX) };
         let mebibytes = size.limit.saturating_sub(left) >> 20;
         let until = now.after(self.pause.times(mebibytes as u64));
         self.last = Some(Reading { room, applied: present.applied, document: log.bytes(), until });
@@ -115,7 +133,7 @@ impl<S: Mergeable> Degraded<S> {
         beside: &Beside<'_>,
         weight: usize,
     ) -> Restraint {
-        let free = self.gauge.room(now, present, beside).free;
+        let free = self.gauge.room(now, present, beside).for_copy(false);
         let log = present.state.document();
         let own = self.document().unwrap_or(log);
         let me = own.seen().successor_of(self.me);
@@ -140,7 +158,7 @@ impl<S: Mergeable> Degraded<S> {
         let room = self.gauge.room(now, present, beside);
         let obstacle = if copy.overfills_log {
             Some(Obstacle::Document)
-        } else if copy.state.document().merges_within(present.state.document(), room.free) {
+        } else if room.holds(copy.state.document(), present.state.document()) {
             None
         } else {
             Some(Obstacle::Snapshot)

@@ -3,6 +3,12 @@
 //!
 //! A restarted member does not know how long it had run after its last record. So it records time before it uses that time, and a restart
 //! forfeits the rest. The time for which it is down does not count: it takes no changes then, and only a wall clock could measure it.
+//!
+//! The records begin when a client asks for a change, also for one that is refused, or when another member has some. A member that restarts
+//! before that has done nothing that a member which was down has not, so its time begins anew.
+//!
+//! **Rejected:** records from the start of each outage. They begin with the whole document, so each group on each node would copy its state
+//! and write its document while it needs an election, also where no client ever accepts an answer without a quorum.
 
 use super::{Degraded, Output};
 use crate::crdt::Delta;
@@ -21,7 +27,7 @@ pub(super) struct Spent {
 impl Spent {
     pub(super) const NOTHING: Self = Self { time: Span::ZERO, bytes: 0 };
 
-    /// A note that is lost leaves no time.
+    /// A note that is missing leaves no time.
     pub(super) fn in_note(note: Option<u64>) -> Self {
         let note = note.unwrap_or(u64::MAX << 32);
         let millis = note >> 32;
@@ -61,16 +67,24 @@ impl<S: Mergeable> Degraded<S> {
     ) {
         let needs_time = self.next_note().is_some_and(|at| at <= now);
         let passed = self.when_spent(Span::ZERO).map_or(Span::ZERO, |at| now.since(at));
-        let Some(copy) = &mut self.copy else { return };
+        let Some(copy) = &self.copy else { return };
         let mut spent = Spent { bytes: copy.bytes, ..copy.noted };
         if needs_time {
             // The steps grow, so a long outage costs few writes, and a short run forfeits little.
             let ahead = passed.divided(4).plus(self.config.exchange.interval).plus(MILLISECOND);
             spent.time = copy.earlier.plus(passed).plus(ahead).min(self.config.longest);
         }
-        if spent == copy.noted {
-            return;
-        }
+        self.store_spent(spent, out);
+    }
+
+    /// Outputs a record with these figures, unless the last one has them.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    pub(super) fn store_spent<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(
+        &mut self,
+        spent: Spent,
+        out: &mut X,
+    ) {
+        let Some(copy) = self.copy.as_mut().filter(|it| it.noted != spent) else { return };
         copy.noted = spent;
         copy.state.document_mut().set_note(spent.note());
         self.written = self.written.saturating_add(1);

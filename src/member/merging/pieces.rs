@@ -64,7 +64,9 @@ impl Pieces {
         session: &Session,
     ) -> bool {
         let present = Present::of(replica);
-        let is_led_by_other = present.leader.is_some_and(|it| it != present.me);
+        // The member that hands out an opening need not be the leader of that epoch.
+        let is_opening = replica.raft().term().is_certified();
+        let is_led_by_other = !is_opening && present.leader.is_some_and(|it| it != present.me);
         if is_led_by_other || replica.state().inner.document().progress() != self.progress {
             return false;
         }

@@ -43,6 +43,7 @@ pub(super) enum Command {
     Stock(u64),
     SellTo(u64),
     Like(String),
+    Unlike(String),
     Merge(Delta<String, ()>),
     Bonus(u64),
     Risky(u64),
@@ -54,6 +55,7 @@ impl Codec for Command {
             Self::Stock(count) => (0_u8, *count).encode(sink),
             Self::SellTo(owner) => (1_u8, *owner).encode(sink),
             Self::Like(by) => (2_u8, by.clone()).encode(sink),
+            Self::Unlike(by) => (9_u8, by.clone()).encode(sink),
             Self::Merge(part) => (3_u8, part.clone()).encode(sink),
             Self::Bonus(count) => (4_u8, *count).encode(sink),
             Self::Risky(count) => (5_u8, *count).encode(sink),
@@ -65,6 +67,7 @@ impl Codec for Command {
             0 => Codec::decode(bytes).map(Self::Stock),
             1 => Codec::decode(bytes).map(Self::SellTo),
             2 => Codec::decode(bytes).map(Self::Like),
+            9 => Codec::decode(bytes).map(Self::Unlike),
             3 => Codec::decode(bytes).map(Self::Merge),
             4 if RELEASE.get() != Release::First => Codec::decode(bytes).map(Self::Bonus),
             5 => Codec::decode(bytes).map(Self::Risky),
@@ -112,6 +115,7 @@ impl StateMachine for Shop {
             Command::Like(by) => {
                 _ = self.likes.add(self.likes.dot_at(at), by, 1).and_then(|it| self.likes.join(&it))
             }
+            Command::Unlike(by) => _ = self.likes.remove_all(at, by, |it| it == by),
             Command::Merge(part) => _ = self.likes.join(part),
         }
         self.stock
@@ -155,7 +159,7 @@ impl Mergeable for Shop {
         &mut self.likes
     }
     fn may_diverge(command: &Command) -> bool {
-        matches!(command, Command::Like(_) | Command::Risky(_))
+        matches!(command, Command::Like(_) | Command::Unlike(_) | Command::Risky(_))
     }
     fn merge(part: Delta<String, ()>) -> Command {
         Command::Merge(part)
