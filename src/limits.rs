@@ -72,7 +72,7 @@ pub struct Limits {
     pub uncommitted_bytes: u32,
     /// Client sessions. Each keeps the client's last response.
     pub sessions: usize,
-    /// Bytes of a snapshot.
+    /// Bytes of a snapshot: the state, the sessions with their responses, and the roster. A [reserve](SNAPSHOT_RESERVE) may come on top.
     pub snapshot: usize,
     /// Bytes of a snapshot in one message.
     pub chunk: usize,
@@ -160,8 +160,11 @@ pub const MOST: Limits = SERVER;
 #[cfg(not(feature = "alloc"))]
 pub const MOST: Limits = BOARD;
 
-/// How many times [`Limits::snapshot`] a snapshot may have if its replica has a reserve. See `Replica::with_reserve`.
+/// How many times the [`Limits::snapshot`] of the backend a snapshot may have if its replica has a reserve. See [`Replica::with_reserve`](crate::replica::Replica::with_reserve).
 pub const SNAPSHOT_RESERVE: usize = if cfg!(feature = "alloc") { 4 } else { 1 };
+
+/// The most bytes of any snapshot.
+pub(crate) const LONGEST_SNAPSHOT: usize = MOST.snapshot * SNAPSHOT_RESERVE;
 
 /// A leader refuses commands while the entries of its log [weigh](crate::StateMachine::weight) so many bytes. Snapshots shorten the log
 /// long before, unless the state is too large for one.

@@ -163,11 +163,22 @@ pub trait StateMachine {
         false
     }
 
-    /// Whether a command can only make the state smaller. While the state is larger than its limit, a leader takes no other command.
-    /// With `None` the leader guesses: it takes a command of at most 128 bytes, as long as there is room for a wrong guess.
+    /// Whether a command can only make the state smaller. While the state is larger than its limit, the group takes no command for which
+    /// this returns `Some(false)`.
+    ///
+    /// With `None`, a [`Member`](crate::member::Member) applies the command to a clone, and takes it unless the clone has grown. A server
+    /// guesses: it takes a command of at most 128 bytes, as long as there is room for a wrong guess. So answer for every command if
+    /// `apply` has an effect outside the state, if clones share memory, or if the state has many MiB.
     #[must_use]
     fn shrinks_state(_: &Self::Command) -> Option<bool> {
         None
+    }
+
+    /// The limit to which the group has raised the bytes of its snapshots, or zero.
+    #[doc(hidden)]
+    #[inline]
+    fn raised_limit(&self) -> u32 {
+        0
     }
 
     /// The members of the council that replicates this state, if the state itself decides them. A council executes

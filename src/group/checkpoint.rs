@@ -172,7 +172,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             }
             self.snapshots.take::<S, H, _>(&mut self.replica, out);
         } else if self.snapshots.is_state_too_large()
-            && (self.uses_log(1) || self.replica.has_no_bytes_left())
+            && (!self.replica.overflows() || self.uses_log(1) || self.replica.has_no_bytes_left())
         {
             // Normal commands may have made the state smaller before the log was full.
             self.snapshots.measure_again(&self.replica);

@@ -5,7 +5,7 @@ use super::{Keys, NoKeys, PublicKey, State};
 use crate::bounded::{List, Map};
 use crate::codec::{Codec, NoRoom, Sink};
 use crate::id::{ClientId, GroupId, Members, NodeId, Slot};
-use crate::limits::{ARE_IGNORED, COMMAND, FRAME, IS_INLINE, Limits, MOST};
+use crate::limits::{ARE_IGNORED, COMMAND, FRAME, IS_INLINE, LONGEST_SNAPSHOT, Limits, MOST};
 use crate::rules::agreement::Agreement;
 use crate::rules::{Policy, RulesNumber};
 use crate::time::Span;
@@ -19,6 +19,9 @@ const AROUND_ENTRIES: usize = 192;
 const AROUND_COMMAND: usize = 128;
 /// The bytes of a session with a short response in a snapshot.
 const SESSION: usize = 40;
+/// The least bytes of a session, and the most that a snapshot has beside its sessions, its roster and the user's state.
+const SHORTEST_SESSION: usize = 27;
+const AROUND_STATE: usize = 96;
 const SMALLEST_FRAME: usize = 384;
 
 pub(super) type Nodes = List<Node, { MOST.members }>;
@@ -53,7 +56,7 @@ impl Node {
 
 /// A group as it was founded. All its members and clients have the same, also those that come later.
 ///
-/// Only the timeout, the degraded mode, the clients, the contacts and the policy for upgrades may differ or change. Members ignore a node that differs in anything else, and refuse
+/// Only the timeout, the degraded mode, the clients, the contacts, the policy for upgrades and the limit of the state may differ or change. Members ignore a node that differs in anything else, and refuse
 /// such files.
 ///
 /// ```
@@ -74,6 +77,8 @@ pub struct Config {
     pub(super) degraded: Option<group::degraded::Config>,
     limits: Limits,
     upgrades: Policy,
+    /// Zero stands for the limit of the founding.
+    state_limit: u32,
     /// What a builder method could not take.
     error: Option<ConfigError>,
 }
@@ -92,6 +97,7 @@ impl Config {
             degraded: None,
             limits: MOST,
             upgrades: Policy::Raise,
+            state_limit: 0,
             error: None,
         }
         .with_contacts(founders);
@@ -160,6 +166,17 @@ impl Config {
         self
     }
 
+    /// Asks for more bytes of the state than the [`Limits::snapshot`] of the founding, up to [those of the backend](MOST). The members
+    /// [raise](Self::with_upgrades) the group's limit to the most that all of them ask for. It never falls.
+    ///
+    /// Once a member has found the state above its limit, it takes no command that [grows](crate::StateMachine::shrinks_state) the state.
+    /// The commands before that may pass the limit, so give the files room for a longer snapshot.
+    #[must_use]
+    pub fn with_state_limit(mut self, bytes: usize) -> Self {
+        self.state_limit = bytes.try_into().unwrap_or(u32::MAX).max(1);
+        self
+    }
+
     /// When this member agrees to raise the group's [rules number](crate::rules) and [version](crate::StateMachine::newest_version).
     /// By default it does so once all members have the newer program. No member can return to an older one afterwards.
     #[must_use]
@@ -182,7 +199,10 @@ impl Config {
 
     /// The part in upgrades of the member in this slot.
     pub(super) fn agreement<S: State, P: Clone>(&self, me: Slot) -> Agreement<P> {
-        Agreement::new(me, self.upgrades).of_version(S::newest_version())
+        let is_higher = self.state_limit as usize > self.limits.snapshot;
+        Agreement::new(me, self.upgrades)
+            .of_version(S::newest_version())
+            .with_state_limit(if is_higher { self.state_limit } else { 0 })
     }
 
     pub(super) fn founding_slots(&self) -> Members {
@@ -193,7 +213,9 @@ impl Config {
         let limits = self.limits();
         let has_room = self.longest_command() >= 48
             && limits.batch_bytes <= limits.uncommitted_bytes.min(limits.window_bytes);
+        let is_raise = (limits.snapshot..=MOST.snapshot).contains(&(self.state_limit as usize));
         let checks = [
+            (self.state_limit == 0 || is_raise, ConfigError::StateLimit),
             (limits.sessions.saturating_mul(SESSION) <= limits.snapshot, ConfigError::Snapshot),
             (self.founders.len() <= limits.members, ConfigError::Nodes),
             ((SMALLEST_FRAME..=FRAME).contains(&self.frame), ConfigError::FrameSize),
@@ -201,6 +223,22 @@ impl Config {
             (limits.within() == limits && has_room, ConfigError::Limits),
         ];
         self.error.or(checks.iter().find(|it| !it.0).map(|it| it.1)).map_or(Ok(()), Err)
+    }
+
+    /// Refuses to found a group that its sessions alone would make too large, or whose roster could outgrow the reserve. No command could
+    /// shrink those. A group that exists has got along so far, so its files still open.
+    pub(super) fn check_founding(
+        &self,
+        state: usize,
+        each_member: usize,
+    ) -> Result<(), ConfigError> {
+        let limits = self.limits();
+        let sessions = limits.sessions.saturating_mul(SHORTEST_SESSION);
+        let fixed = state.saturating_add(AROUND_STATE).saturating_add(sessions);
+        let with = |members: usize| fixed.saturating_add(members.saturating_mul(each_member));
+        let fits = with(self.founders.len()) <= limits.snapshot
+            && with(limits.members) <= LONGEST_SNAPSHOT;
+        if fits { Ok(()) } else { Err(ConfigError::Snapshot) }
     }
 
     /// Refuses nodes without a key of their own.
@@ -303,7 +341,7 @@ pub enum ConfigError {
     Timeout,
     /// A limit is beyond those of the backend, or leaves no room for a command.
     Limits,
-    /// The sessions alone would fill a snapshot.
+    /// The first state, the sessions and the members would fill a snapshot.
     Snapshot,
     /// A node of a hybrid group has no key of its own, or the member has another key than the group lists.
     Keys,
@@ -321,6 +359,8 @@ pub enum ConfigError {
     Raft(raft::ConfigError),
     /// The configuration does not suit a group whose members may lie.
     Hybrid(group::ConfigError),
+    /// See [`Config::with_state_limit`].
+    StateLimit,
 }
 
 impl fmt::Display for ConfigError {
@@ -331,7 +371,8 @@ impl fmt::Display for ConfigError {
             Self::FrameSize => return write!(f, "choose a frame size from {SMALLEST_FRAME} to {FRAME} bytes"),
             Self::Timeout => "choose an election timeout from 10 ms to 60 s",
             Self::Limits => "use limits that `Limits::within` leaves unchanged, whose `batch_bytes` are at least 176 and at most the other limits of bytes",
-            Self::Snapshot => "a snapshot needs room for the state, and for each session 40 bytes and its response; raise `snapshot` or lower `sessions`",
+            Self::Snapshot => "a snapshot needs room for the first state, 40 bytes for each session, and 49 for each member; raise `snapshot`, or lower `sessions` or `members`",
+            Self::StateLimit => return write!(f, "choose a limit of the state from the `snapshot` of the founding to {} bytes", MOST.snapshot),
             Self::Keys => "give each node a key of its own with `Node::with_key`, and start each member with the key that the group lists for it",
             Self::Unused => "only `Hybrid` members use keys, clients and an operator, and only `Merging` ones a degraded mode; remove the setting, or choose that mode",
             Self::Capacity { variable, least } => return write!(f, "build the program with {variable}={least} or more"),

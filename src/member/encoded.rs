@@ -26,7 +26,8 @@ use crate::rules::RulesNumber;
 use crate::rules::agreement::{Edition, Numbers};
 use crate::state_machine::{Position, StateMachine};
 
-/// A [`StateMachine`] that can be cloned, and whose commands have a [`Codec`]. Every such type has this trait.
+/// A [`StateMachine`] that can be cloned, and whose commands have a [`Codec`]. Every such type has this trait. A command that is applied to
+/// a clone must leave the original unchanged.
 pub trait State: StateMachine<Command: Codec> + Clone + 'static {}
 
 impl<S: StateMachine<Command: Codec> + Clone + 'static> State for S {}
@@ -242,6 +243,10 @@ impl<S: State> StateMachine for Encoded<S> {
             Command::Whole(bytes) => S::shrinks_state(&Self::decode(bytes)?),
             _ => None,
         }
+    }
+
+    fn raised_limit(&self) -> u32 {
+        self.edition.state_limit
     }
 
     fn council(&self) -> Option<Members> {

@@ -147,6 +147,9 @@ pub enum Stop {
     OlderProgram,
     /// The state [has failed](crate::StateMachine::has_failed) at a command. The member applies that command again at its next start.
     StateFailed,
+    /// The member has [tried](crate::StateMachine::shrinks_state) a command on a clone of a state that is too large, and that has changed
+    /// the state itself. The files are good.
+    SharedState,
 }
 
 const REPLACE: &str = "remove this node from the group, and let it join with empty files, a new id and, if it has a key, a new one";
@@ -157,6 +160,7 @@ impl fmt::Display for Stop {
             Self::NoRoom => return f.write_str("a step has run out of room; restart the member"),
             Self::OlderProgram => return f.write_str("this program cannot read what the group has committed; start the newer program on the same files"),
             Self::StateFailed => return f.write_str("a command has left the state unusable; mend the state machine, and start the member on the same files"),
+            Self::SharedState => return f.write_str("the state is too large, and its clones share memory; let `shrinks_state` answer for every command, and start the member on the same files"),
             Self::LostDisk => "this node has taken part with other files",
             Self::OlderDisk => "the files lack what this node had stored",
             Self::OtherGroup => "the files belong to another group",

@@ -70,6 +70,7 @@ pub(super) fn recover<S: State>(
             .replay(&Write::decode(&mut bytes)?, &decode_entries(bytes)?)
             .map_err(|_| Malformed)?;
     }
+    replica.keep_reserve();
     Ok(())
 }
 

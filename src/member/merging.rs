@@ -196,6 +196,7 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
 
     const CAPACITIES: u64 =
         capacities(M::CAPACITIES, &[ACTORS, DOCUMENT, NAME, PART, TEXT, VALUES]);
+    const MEMBER_IN_SNAPSHOT: usize = M::MEMBER_IN_SNAPSHOT;
     type Seed = M::Seed;
     type Message = M::Message;
 

@@ -81,6 +81,7 @@ mod encoded;
 mod frames;
 #[cfg(feature = "alloc")]
 pub mod fuzz;
+mod growth;
 mod hybrid;
 mod interface;
 mod journal;
@@ -147,8 +148,8 @@ impl<M: Mode> Member<M> {
         start: Start<M::State, M::Keys>,
         files: [&[u8]; 2],
     ) -> Result<Self, RecoverError> {
-        let (own, found, seed) =
-            Self::prepare(now, (start.config, start.node, start.random, start.keys), files)?;
+        let parts = (start.config, start.node, start.random, start.keys);
+        let (own, found, seed) = Self::prepare(now, parts, &start.state, files)?;
         let mut member = Self::assemble(now, (own, &found), seed, start.state);
         member.mode.recover(now, &member.own, found.records)?;
         Ok(member)
@@ -166,8 +167,8 @@ impl<M: Mode> Member<M> {
         start: Start<M::State, M::Keys>,
         files: [&[u8]; 2],
     ) -> Result<&'a mut Self, RecoverError> {
-        let prepared =
-            Self::prepare(now, (start.config, start.node, start.random, start.keys), files);
+        let parts = (start.config, start.node, start.random, start.keys);
+        let prepared = Self::prepare(now, parts, &start.state, files);
         let (member, records) = Self::put(place, now, prepared, start.state)?;
         crate::bounded::apart(|| member.mode.recover(now, &member.own, records))?;
         Ok(member)
@@ -186,16 +187,20 @@ impl<M: Mode> Member<M> {
     }
 
     #[inline(never)]
-    fn prepare(
+    fn prepare<'a>(
         now: Now,
         (config, node, random, keys): (Config, NodeId, u64, Option<M::Keys>),
-        files: [&[u8]; 2],
-    ) -> Result<(Own, Found<'_>, M::Seed), RecoverError> {
+        state: &M::State,
+        files: [&'a [u8]; 2],
+    ) -> Result<(Own, Found<'a>, M::Seed), RecoverError> {
         config::check_backend::<M>();
         config.check()?;
         let found = records::read(files)?;
         let own = Own::new(config, (node, M::NUMBER, M::CAPACITIES), random, found.records)?;
         let seed = M::prepare(now, &own, keys, found.records)?;
+        if own.run.starts == 1 && config::slot_among(&own.config.founders, node).is_some() {
+            own.config.check_founding(growth::size_of_state(state), M::MEMBER_IN_SNAPSHOT)?;
+        }
         Ok((own, found, seed))
     }
 
@@ -247,7 +252,12 @@ impl<M: Mode> Member<M> {
         self.mode.replica().state().edition().version
     }
 
-    /// The members that keep the group from the rules or the version of this program. Each is silent, has an older program, or
+    /// The bytes above which the state is too large, as of that entry. See [`Config::with_state_limit`].
+    pub fn state_limit(&self) -> usize {
+        self.mode.replica().state_limit()
+    }
+
+    /// The members that keep the group from the rules, the version or the limit of this program. Each is silent, has an older program, or
     /// [keeps](crate::rules::Policy::Keep) what the group has.
     pub fn upgrade_held_by(&self) -> impl Iterator<Item = NodeId> {
         let HeldBy { rules, version, state_limit } = self.mode.held_by();

@@ -43,6 +43,9 @@ pub(super) trait Drive<S: State, K>: Sized {
     /// A digest of the inline capacities on which the replicated state or the messages depend.
     const CAPACITIES: u64;
 
+    /// The most bytes that a snapshot has for each member.
+    const MEMBER_IN_SNAPSHOT: usize;
+
     /// The small parts whose making can fail.
     type Seed;
 

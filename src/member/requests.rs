@@ -32,6 +32,7 @@ impl Attempt {
 #[derive(Clone, Copy)]
 pub(super) enum Ask {
     Ticket,
+    /// The session's first command follows, if a member has [asked](Reply::Busy) for it.
     Open(Ticket, ClientId),
     Command(Ticket, ClientId, u64),
     /// A change without a quorum.
@@ -62,6 +63,7 @@ pub(super) enum Reply {
     Superseded,
     NoSession,
     NotLeader(Option<NodeId>),
+    /// If [`Unfit::Grows`] follows, the member opens a session only for a command that shrinks the state.
     Busy,
     /// An [`Unfit`] may follow.
     Rejected,
@@ -94,6 +96,8 @@ pub(super) enum Verdict<R> {
 pub(super) enum Unfit {
     Invalid,
     TooNew,
+    /// The state is too large, and the command does not make it smaller.
+    Grows,
 }
 
 /// The command of the operator.
@@ -117,7 +121,7 @@ impl_codec!(struct Attempt { client, number });
 impl_codec!(struct SignedDecree<P> { client, sequence, salt, decree, proof });
 impl_codec!(enum Change { 0 => Add(node, key), 1 => Remove(node) });
 impl_codec!(enum Verdict<R> { 0 => Applied(response), 1 => TooLong, 2 => Said(answer), 3 => Void, 4 => Last(number), 5 => Unfit(why) });
-impl_codec!(enum Unfit { 0 => Invalid, 1 => TooNew });
+impl_codec!(enum Unfit { 0 => Invalid, 1 => TooNew, 2 => Grows });
 impl_codec!(enum Ask {
     0 => Ticket,
     1 => Open(ticket, session),

@@ -98,7 +98,7 @@ impl<M: Mode> Member<M> {
             }
         }
         // The replica's log may be ahead of such a state, and what the step has concluded from both is wrong. So it ends like a crash.
-        let unusable = mode.why_unusable();
+        let unusable = mode.why_unusable().or(cx.waiting.trials.why_unusable());
         if unusable.is_some() {
             cx.give_up();
             cx.has_halted = true;
@@ -195,6 +195,8 @@ fn serve(
         (Ask::Unmerged(_), Some(it @ (Admission::First | Admission::Repeated)), ..) => {
             mode.take_unmerged(from, bytes, it == Admission::Repeated, cx);
         }
+        (_, Some(Admission::First), ..)
+            if cx.refuses_for_size(mode.replica(), (from, ask), bytes) => {}
         (Ask::Open(_, client), Some(Admission::First), ..) => {
             cx.hold(from, Request::Open { client });
         }

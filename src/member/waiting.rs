@@ -1,6 +1,7 @@
 //! The normal commands and the reads that wait for the replica.
 
 use super::encoded::{Command, Encoded};
+use super::growth::Trials;
 use super::mode::Context;
 use super::requests::{Caller, Reply};
 use super::{Mode, Output, State};
@@ -25,6 +26,14 @@ pub(super) struct Waiting {
     /// The host's number of the read that begins in this step, and the reads that have begun.
     next_read: u64,
     reads: Ring<(Read, u64), { MOST.window }>,
+    pub(super) trials: Trials,
+}
+
+impl Waiting {
+    /// How many requests are not in the log yet.
+    pub(super) fn held_count(&self) -> usize {
+        self.held.len()
+    }
 }
 
 impl Context<'_> {

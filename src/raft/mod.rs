@@ -240,7 +240,6 @@ impl Raft {
         self
     }
 
-    #[cfg(feature = "alloc")]
     pub(crate) const fn allow_snapshots_of(&mut self, bytes: usize) {
         self.config.limits.snapshot = bytes;
     }

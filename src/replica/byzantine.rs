@@ -187,11 +187,13 @@ impl<S: StateMachine> Replica<S> {
         (self.refused_by, self.evicted_in_step) = (Members::NONE, false);
         (self.last_own_entry, self.due_at) = (Index::ZERO, None);
         (self.due_retry_at, self.no_transfer_until) = (Instant::ORIGIN, Instant::ORIGIN);
+        self.size.forget();
         if self.stored_snapshot.is_some() {
             return self.restore();
         }
         self.state.restore(founded)?;
-        (self.sessions, self.roster) = (Sessions::new(), Roster::new());
+        self.sessions.replace(Sessions::new());
+        self.roster = Roster::new();
         self.applied = Position { entry: EntryId::ZERO, stamp: Stamp::ZERO };
         Ok(())
     }

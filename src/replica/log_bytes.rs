@@ -14,11 +14,6 @@ const EACH_ENTRY: u64 = 1 << 10;
 const NEAR_THE_LIMIT: u64 = 2 * LIGHT;
 
 impl<S: StateMachine> Replica<S> {
-    #[cfg(not(feature = "alloc"))]
-    pub(crate) const fn state_limit(&self) -> usize {
-        self.raft.config().limits.snapshot
-    }
-
     /// How many bytes of entries are worth a snapshot. They are at least those of the last one, so that snapshots at most double what
     /// the disk writes. Near the limit they are fewer, because only a snapshot shows how large the state is.
     fn worth_a_snapshot(&self) -> u64 {

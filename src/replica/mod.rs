@@ -20,6 +20,7 @@
 //!   `Replica::report_reads`.
 //! - The configuration follows the roster: `members`.
 //! - A snapshot is the state exactly at its last entry, with the sessions: `snapshot`.
+//! - A group whose state is too large can still shrink it: `size`, `responses`.
 //!
 //! [`detached`] has the form of a replica whose host owns the state.
 //!
@@ -97,7 +98,9 @@ mod propose;
 mod raft_outbox;
 mod receive;
 mod recovery;
+mod responses;
 mod session;
+mod size;
 mod snapshot;
 mod step;
 mod timestamps;
@@ -228,7 +231,8 @@ pub struct Replica<S: StateMachine> {
     /// A snapshot that is being received or stored.
     pending_snapshot: Option<SnapshotBytes>,
     #[cfg(feature = "alloc")]
-    large: large::Large,
+    encoder: large::Encoder,
+    size: size::Size,
     /// Followers that refuse this leader's newest entries because of their timestamps.
     refused_by: Members,
     /// A session was evicted in the same step that applied one of its commands.
@@ -295,7 +299,8 @@ impl<S: StateMachine> Replica<S> {
             stored_snapshot: None,
             pending_snapshot: None,
             #[cfg(feature = "alloc")]
-            large: large::Large::new(),
+            encoder: large::Encoder::Step,
+            size: size::Size::UNKNOWN,
             refused_by: Members::NONE,
             evicted_in_step: false,
             last_own_entry: Index::ZERO,

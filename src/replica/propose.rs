@@ -76,7 +76,7 @@ impl<S: StateMachine> Replica<S> {
         self.due_retry_at = now.mono.after(self.raft.config().heartbeat);
         let here = self.clock.clone().stamp(self.timestamps.steady(now));
         let body = if here.is_ok_and(|it| stamp < it) { Body::Due(command) } else { Body::Barrier };
-        if has_changed { Ok(()) } else { self.propose(now, &body, out) }
+        if has_changed || self.spares_log() { Ok(()) } else { self.propose(now, &body, out) }
     }
 
     /// Proposes an entry of the leader's own, if that is possible now.

@@ -120,7 +120,8 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Gives another slot to a replica that has no log and has taken no step.
-    pub(crate) fn reseat(&mut self, raft: raft::Raft) {
+    pub(crate) fn reseat(&mut self, mut raft: raft::Raft) {
+        raft.allow_snapshots_of(self.longest_snapshot());
         self.raft = raft;
     }
 

@@ -9,11 +9,13 @@
 
 use super::evicted::Evicted;
 use super::eviction::EvictionOrder;
+use super::responses::Allowance;
 use super::{Body, Request};
 use crate::bounded::Map;
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::id::{ClientId, Index};
 use crate::limits;
+use crate::rules::RulesNumber;
 use crate::state_machine::{Position, StateMachine};
 
 /// The sessions of critical commands have these numbers and higher ones.
@@ -38,7 +40,7 @@ pub(super) struct Session<R> {
     /// The number of the last command, or zero.
     sequence: u64,
     /// The response to the last command.
-    response: Option<R>,
+    pub(super) response: Option<R>,
     /// The index of the client's last entry.
     pub(super) used: Index,
 }
@@ -71,24 +73,41 @@ pub enum Outcome<'a, R> {
     Opened,
     /// The command took effect, once, with this response.
     Done(&'a R),
-    /// The client has sent a later command since, or its session was evicted in the same step. Whether this
-    /// command took effect is not known any more.
+    /// The client has sent a later command since, its session was evicted in the same step, or a snapshot has
+    /// [left the response out](super::Replica::with_reserve). Whether this command took effect is not known any more.
     Superseded,
     /// The session does not exist, or was evicted. This entry had no effect. Open a new session, and check
     /// the state.
     NoSession,
 }
 
+type Table<R> = Map<ClientId, Session<R>, { limits::MOST.sessions }>;
+
 /// The sessions of all clients.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Sessions<R> {
-    sessions: Map<ClientId, Session<R>, { limits::MOST.sessions }>,
+    table: Table<R>,
     eviction: EvictionOrder,
+    allowance: Allowance,
 }
 
 impl<R: Codec> Sessions<R> {
     pub(super) const fn new() -> Self {
-        Self { sessions: Map::new(), eviction: EvictionOrder::new() }
+        Self { table: Map::new(), eviction: EvictionOrder::new(), allowance: Allowance::UNLIMITED }
+    }
+
+    /// Lets the responses have so many bytes from now on.
+    pub(super) fn allow(&mut self, bytes: usize) {
+        let responses = self.table.values().filter_map(|it| it.response.as_ref());
+        self.allowance = Allowance::new(bytes, responses);
+    }
+
+    /// Takes other sessions, and keeps the allowance.
+    #[inline(always)]
+    pub(super) fn replace(&mut self, others: Self) {
+        let bytes = self.allowance.most();
+        *self = others;
+        self.allow(bytes);
     }
 
     /// The `most` sessions that were used last, with responses of another type. A session whose response has no such form is left out.
@@ -99,20 +118,17 @@ impl<R: Codec> Sessions<R> {
     ) -> Sessions<T> {
         let mut all = Sessions::new();
         let is_recent = |(client, session): &(&ClientId, &Session<R>)| {
-            let later =
-                self.sessions.iter().filter(|it| (it.1.used, it.0) > (session.used, client));
-            self.sessions.len() <= most || later.count() < most
+            let later = self.table.iter().filter(|it| (it.1.used, it.0) > (session.used, client));
+            self.table.len() <= most || later.count() < most
         };
-        for (client, Session { sequence, response, used }) in self.sessions.iter().filter(is_recent)
-        {
+        for (client, Session { sequence, response, used }) in self.table.iter().filter(is_recent) {
             let Some(response) = response.as_ref().map_or(Some(None), |it| convert(it).map(Some))
             else {
                 continue;
             };
             // Both maps have the same room.
-            let _ = all
-                .sessions
-                .insert(*client, Session { sequence: *sequence, response, used: *used });
+            let _ =
+                all.table.insert(*client, Session { sequence: *sequence, response, used: *used });
         }
         all
     }
@@ -139,19 +155,41 @@ impl<R: Codec> Sessions<R> {
                 return self.open(*client, at.entry.index, most);
             }
             Body::Request(Request::Command { client, sequence, command }) => {
-                if let Some(session) = self.for_next_command(*client, *sequence, next) {
-                    let behind = client_behind(*client);
-                    if behind.is_some() {
-                        session.pass_response(*client, at.entry.term.epoch(), kept);
-                    }
-                    let response = state.apply_for(behind.unwrap_or(*client), at, command);
-                    if !state.has_failed() {
-                        session.answer(*sequence, response, at.entry.index);
-                    }
+                let session = Self::awaiting(&mut self.table, *client, *sequence, next)?;
+                let behind = client_behind(*client);
+                self.allowance.remove(session);
+                if behind.is_some() {
+                    session.pass_response(*client, at.entry.term.epoch(), kept);
+                }
+                let response = state.apply_for(behind.unwrap_or(*client), at, command);
+                if !state.has_failed() {
+                    self.allowance.add(&response);
+                    session.answer(*sequence, response, at.entry.index);
+                }
+                if self.allowance.is_exceeded() {
+                    self.leave_responses_out(state.rules_number(), kept.is_some(), at.entry.index);
                 }
             }
         }
         None
+    }
+
+    /// Leaves older responses than that of this entry out of snapshots, until half of their [allowance](super::responses) is free.
+    /// Programs with rules 7 store all, and so do those of a hybrid group without a number.
+    #[cold]
+    fn leave_responses_out(&mut self, rules: Option<RulesNumber>, has_liars: bool, at: Index) {
+        if !rules.map_or(!has_liars, |it| it >= RulesNumber::EIGHTH) {
+            return;
+        }
+        let mut age = at.number();
+        while age > 0 && !self.allowance.is_half_free() {
+            age /= 2;
+            let since = Index::new(at.number().saturating_sub(age));
+            for session in self.table.values().filter(|it| it.used < since) {
+                self.allowance.remove(session);
+            }
+            self.allowance.since = self.allowance.since.max(since);
+        }
     }
 
     /// Opens a session, or keeps the open one. If there are `most` sessions already, it evicts one, and
@@ -162,12 +200,14 @@ impl<R: Codec> Sessions<R> {
         at: Index,
         most: usize,
     ) -> Option<(ClientId, Session<R>)> {
-        if let Some(session) = self.sessions.get_mut(&client) {
+        if let Some(session) = self.table.get_mut(&client) {
+            // The response must not return into snapshots, because other members may lack it.
+            session.response.take_if(|_| session.used < self.allowance.since);
             session.used = at;
             return None;
         }
-        let evicted = if self.sessions.len() >= most { self.evict() } else { None };
-        let _ = self.sessions.insert(client, Session { sequence: 0, response: None, used: at });
+        let evicted = if self.table.len() >= most { self.evict() } else { None };
+        let _ = self.table.insert(client, Session { sequence: 0, response: None, used: at });
         evicted
     }
 
@@ -175,12 +215,14 @@ impl<R: Codec> Sessions<R> {
     fn evict(&mut self) -> Option<(ClientId, Session<R>)> {
         loop {
             if self.eviction.is_empty() {
-                let all = self.sessions.iter().map(|(client, session)| (session.used, *client));
+                let all = self.table.iter().map(|(client, session)| (session.used, *client));
                 self.eviction.search(all);
             }
             let (used, client) = self.eviction.pop()?;
-            if self.sessions.get(&client).is_some_and(|session| session.used == used) {
-                return Some((client, self.sessions.remove(&client)?));
+            if self.table.get(&client).is_some_and(|session| session.used == used) {
+                let session = self.table.remove(&client)?;
+                self.allowance.remove(&session);
+                return Some((client, session));
             }
         }
     }
@@ -194,27 +236,41 @@ impl<R: Codec> Sessions<R> {
         sequence: u64,
         next: &mut usize,
     ) -> Option<&mut Session<R>> {
-        let session = self.sessions.get_mut_near(&client, next);
+        Self::awaiting(&mut self.table, client, sequence, next)
+    }
+
+    #[inline]
+    fn awaiting<'a>(
+        all: &'a mut Table<R>,
+        client: ClientId,
+        sequence: u64,
+        next: &mut usize,
+    ) -> Option<&'a mut Session<R>> {
+        let session = all.get_mut_near(&client, next);
         session.filter(|session| sequence > session.sequence)
     }
 
     #[inline]
     pub(super) fn outcome(&self, client: ClientId, sequence: u64) -> Outcome<'_, R> {
-        match self.sessions.get(&client) {
+        match self.table.get(&client) {
             Some(_) if sequence == 0 => Outcome::Opened,
             Some(session) if session.sequence > sequence => Outcome::Superseded,
-            Some(Session { sequence: last, response: Some(response), .. }) if *last == sequence => {
-                Outcome::Done(response)
+            Some(session) if session.sequence == sequence => {
+                session.response.as_ref().map_or(Outcome::Superseded, Outcome::Done)
             }
             _ => Outcome::NoSession,
         }
     }
 
     pub(super) fn encode<K: Sink + ?Sized>(&self, sink: &mut K) -> Result<(), NoRoom> {
-        u32::try_from(self.sessions.len()).map_err(|_| NoRoom)?.encode(sink)?;
-        self.sessions.iter().try_for_each(|(client, session)| {
+        u32::try_from(self.table.len()).map_err(|_| NoRoom)?.encode(sink)?;
+        self.table.iter().try_for_each(|(client, session)| {
             client.encode(sink)?;
-            session.encode(sink)
+            if session.used >= self.allowance.since {
+                session.encode(sink)
+            } else {
+                Session::<R> { response: None, ..*session }.encode(sink)
+            }
         })
     }
 
@@ -240,18 +296,18 @@ impl<R: Codec> Sessions<R> {
         session: Session<R>,
         most: usize,
     ) -> Result<(), Malformed> {
-        if self.sessions.len() >= most {
+        if self.table.len() >= most {
             return Err(Malformed);
         }
-        self.sessions.insert(client, session).map(drop).map_err(|_| Malformed)
+        self.table.insert(client, session).map(drop).map_err(|_| Malformed)
     }
 
     pub(super) fn get(&self, client: ClientId) -> Option<&Session<R>> {
-        self.sessions.get(&client)
+        self.table.get(&client)
     }
 
     pub(super) fn clients(&self) -> impl Iterator<Item = ClientId> {
-        self.sessions.iter().map(|it| *it.0)
+        self.table.iter().map(|it| *it.0)
     }
 }
 
@@ -302,13 +358,13 @@ mod tests {
                 session.answer(at.number(), 9, at);
                 continue;
             }
-            let oldest = sessions.sessions.iter().min_by_key(|(_, session)| session.used);
+            let oldest = sessions.table.iter().min_by_key(|(_, session)| session.used);
             let oldest = oldest.map(|(client, session)| (*client, session.used));
-            let is_full = sessions.sessions.len() == ROOM;
+            let is_full = sessions.table.len() == ROOM;
             let evicted = sessions.open(client, at, ROOM).map(|(client, it)| (client, it.used));
             assert_eq!(evicted, oldest.filter(|_| is_full));
         }
-        assert_eq!(sessions.sessions.len(), ROOM);
+        assert_eq!(sessions.table.len(), ROOM);
     }
 
     #[test]

@@ -35,7 +35,7 @@ pub(super) fn configuration_of(
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct SnapshotBytes {
     snapshot: Snapshot,
-    bytes: List<u8, { limits::MOST.snapshot * limits::SNAPSHOT_RESERVE }>,
+    bytes: List<u8, { limits::LONGEST_SNAPSHOT }>,
 }
 
 impl SnapshotBytes {
@@ -155,8 +155,15 @@ impl<S: StateMachine> Replica<S> {
         self.begin_snapshot(out);
     }
 
-    #[cfg(not(feature = "alloc"))]
+    /// Writes a snapshot, or asks the host for one.
     pub(super) fn begin_snapshot<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
+        if self.is_snapshot_futile() {
+            return;
+        }
+        #[cfg(feature = "alloc")]
+        if self.leaves_snapshot_to_host() {
+            return;
+        }
         self.write_snapshot(out);
     }
 
@@ -174,6 +181,7 @@ impl<S: StateMachine> Replica<S> {
         out: &mut X,
     ) -> Option<Snapshot> {
         let boundary = self.applied.entry;
+        let longest = self.longest_snapshot();
         // Written in place: the stack of a board has no room for a snapshot.
         let named = Snapshot { boundary, size: 0, digest: 0 };
         let held = self.pending_snapshot.insert(SnapshotBytes::empty(named));
@@ -181,33 +189,30 @@ impl<S: StateMachine> Replica<S> {
         let parts = (self.applied, configuration, &self.sessions, &self.roster);
         let written = encode(parts, &self.state, &mut held.bytes);
         let size = u32::try_from(held.bytes.len());
-        let fits = held.bytes.len() <= self.raft.config().limits.snapshot;
+        let fits = held.bytes.len() <= longest;
         let (Ok(()), Ok(size), true) = (written, size, fits) else {
             self.pending_snapshot = None;
-            #[cfg(feature = "alloc")]
-            self.note_size(None, out);
+            self.note_snapshot(boundary.index, None, out);
             return None;
         };
         let snapshot = Snapshot { boundary, size, digest: digest(&held.bytes) };
         held.snapshot = snapshot;
-        #[cfg(feature = "alloc")]
-        self.note_size(Some(size), out);
+        self.note_snapshot(boundary.index, Some(size), out);
         out.push(Output::Store { snapshot });
         Some(snapshot)
     }
 
-    /// Whether a snapshot of the present state would be within the limit.
+    /// Whether the present state would fit a snapshot.
     pub(crate) fn fits_snapshot(&self) -> bool {
-        self.room_in_snapshot().is_some()
+        self.snapshot_size().is_some_and(|it| it <= self.longest_snapshot())
     }
 
-    /// By how many bytes it would be within the limit.
-    pub(crate) fn room_in_snapshot(&self) -> Option<usize> {
+    /// The bytes that a snapshot of the present state would have. `None` if it cannot be encoded.
+    pub(crate) fn snapshot_size(&self) -> Option<usize> {
         let configuration = self.raft.log().configuration_at(self.applied.entry.index);
-        let (parts, mut count) =
-            ((self.applied, configuration, &self.sessions, &self.roster), Count::default());
-        encode(parts, &self.state, &mut count).ok()?;
-        self.raft.config().limits.snapshot.checked_sub(count.0)
+        let mut count = Count::default();
+        self.write_state(configuration, &self.roster, &mut count).ok()?;
+        Some(count.0)
     }
 
     fn should_compact(&self) -> bool {
@@ -267,7 +272,8 @@ impl<S: StateMachine> Replica<S> {
             return Err(Malformed);
         }
         self.state.restore(state)?;
-        (self.sessions, self.roster) = (sessions, roster);
+        self.sessions.replace(sessions);
+        self.roster = roster;
         self.applied = Position { entry, stamp };
         self.from_raft.committed = self.from_raft.committed.max(entry.index);
         self.clock.raise(stamp);
@@ -341,8 +347,7 @@ impl<S: StateMachine> Replica<S> {
                 self.stop(out);
                 return Ok(());
             }
-            #[cfg(feature = "alloc")]
-            self.note_size(Some(snapshot.size), out);
+            self.note_snapshot(snapshot.boundary.index, Some(snapshot.size), out);
             out.push(Output::Applied { index: snapshot.boundary.index });
         }
         stepped

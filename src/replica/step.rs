@@ -214,10 +214,7 @@ impl<S: StateMachine> Replica<S> {
             self.review_who_holds_back();
         }
         self.due_at = self.next_due(now);
-        #[cfg(feature = "alloc")]
-        if self.is_too_large() {
-            self.measure_again(out);
-        }
+        self.watch_size(out);
     }
 
     /// Stops for good, and reports it to clients whose requests or reads wait. (If Raft itself stops, it does

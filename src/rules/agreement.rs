@@ -216,6 +216,13 @@ impl<P: Clone> Agreement<P> {
         self
     }
 
+    /// The same for a member that asks for this limit of the state.
+    #[must_use]
+    pub const fn with_state_limit(mut self, bytes: u32) -> Self {
+        self.most.state_limit = bytes;
+        self
+    }
+
     /// Forgets all answers and decrees, because the slots have other owners now.
     pub fn renumber(&mut self, me: Slot) {
         *self = Self { most: self.most, edition: self.edition, ..Self::new(me, self.policy) };

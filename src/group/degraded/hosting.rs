@@ -47,8 +47,7 @@ impl<S: StateMachine> Measured for Replica<S> {
         let left = if last >= LARGE && last.saturating_add(log) <= limit / 2 {
             Some(limit / 2)
         } else {
-            let above_limit = limits.snapshot.saturating_sub(limit);
-            self.room_in_snapshot().and_then(|it| it.checked_sub(above_limit))
+            self.snapshot_size().and_then(|it| limit.checked_sub(it))
         };
         Size { limit, left, sessions: limits.sessions }
     }

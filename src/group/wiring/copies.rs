@@ -6,9 +6,9 @@
 use crate::bounded::{List, Map};
 use crate::group::Checkpoint;
 use crate::id::Slot;
-use crate::limits::{MOST, by_backend};
+use crate::limits::{LONGEST_SNAPSHOT, MOST, by_backend};
 
-type State = List<u8, { MOST.snapshot }>;
+type State = List<u8, LONGEST_SNAPSHOT>;
 
 /// A place in the state of a checkpoint.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -72,7 +72,7 @@ impl Copies {
 
     /// Takes a chunk of a state of this length.
     pub fn take(&mut self, from: Slot, place: Place, length: usize, chunk: &[u8]) -> Option<Next> {
-        if self.of != Some(place.checkpoint) || length > MOST.snapshot {
+        if self.of != Some(place.checkpoint) || length > LONGEST_SNAPSHOT {
             return None;
         }
         let entry = self.received.or_insert(from, Some(List::new()))?;

@@ -107,6 +107,8 @@ pub enum Refusal {
     Council(Answer),
     /// The command needs a higher [version](crate::StateMachine::command_version) or rules number than the group has.
     TooNew,
+    /// The state is larger than [its limit](Config::with_state_limit), and the command does not [shrink](crate::StateMachine::shrinks_state) it.
+    StateTooLarge,
 }
 
 impl fmt::Display for Refusal {
@@ -116,6 +118,7 @@ impl fmt::Display for Refusal {
             Self::NoQuorum => "the command needs a quorum, or the member has taken all changes that it may without one; ask again when more members run",
             Self::Invalid => "the members cannot decode the command; give them and the client the same state machine",
             Self::TooNew => "the command needs a higher version than the group has; upgrade and start the members that `Member::upgrade_held_by` names",
+            Self::StateTooLarge => "the state is larger than its limit; send commands that remove something from it, or give all members a higher limit with `Config::with_state_limit`",
             Self::OtherConfig => "the members have another configuration; give the client theirs",
             Self::UnknownKey => "the members do not know this client's key; list it with `Config::with_client`",
             Self::Council(Answer::Full | Answer::Overtaken) => "other requests or changes are under way; ask again",
@@ -134,6 +137,7 @@ impl Unfit {
         match self {
             Self::Invalid => Refusal::Invalid,
             Self::TooNew => Refusal::TooNew,
+            Self::Grows => Refusal::StateTooLarge,
         }
     }
 }

@@ -43,6 +43,8 @@ pub(super) struct Normal<R> {
     ticket: Option<(u8, Ticket, Instant)>,
     command: CommandBytes,
     accepts_unmerged: bool,
+    /// Whether a member wants to see the command before it opens a session.
+    shows_command: bool,
     gives_up_at: Instant,
     sent: Option<Sent>,
     /// The places of the members without a quorum that have refused the command, and of those that were asked instead.
@@ -74,6 +76,7 @@ impl<R: Codec> Normal<R> {
             ticket: None,
             command: List::new(),
             accepts_unmerged: false,
+            shows_command: false,
             gives_up_at: Instant::ORIGIN,
             sent: None,
             tried: Members::NONE,
@@ -98,6 +101,7 @@ impl<R: Codec> Normal<R> {
             (command, accepts_unmerged, Refusal::Unavailable);
         self.gives_up_at = cx.now.mono.after(cx.own.timeout);
         self.tried = Members::NONE;
+        self.shows_command = false;
         self.begin(None, cx);
     }
 
@@ -152,9 +156,10 @@ impl<R: Codec> Normal<R> {
         let session = |it: ClientId| ClientId::new(it.number() & (u64::MAX >> 2));
         let (ask, rest): (_, &[u8]) = match (sent.stage, sent.what, self.ticket) {
             (Stage::Unmerged(ticket, _), ..) => (Ask::Unmerged(ticket), &self.command),
-            (Stage::Sent, What::Open { client }, Some(it)) => {
-                (Ask::Open(it.1, session(client)), &[])
-            }
+            (Stage::Sent, What::Open { client }, Some(it)) => (
+                Ask::Open(it.1, session(client)),
+                if self.shows_command { &self.command } else { &[] },
+            ),
             (Stage::Sent, What::Command { client, sequence }, Some(it)) => {
                 (Ask::Command(it.1, session(client), sequence), &self.command)
             }
@@ -221,6 +226,10 @@ impl<R: Codec> Normal<R> {
             (Reply::Opened, _) => client::Reply::Opened,
             (Reply::Superseded, _) => client::Reply::Superseded,
             (Reply::NoSession, _) => client::Reply::NoSession,
+            (Reply::Busy, _) if decode_all(rest) == Ok(Unfit::Grows) && !self.shows_command => {
+                self.shows_command = true;
+                client::Reply::Busy
+            }
             // A liar could say this for ever, so the client sometimes asks another member.
             (Reply::Busy, _) if attempt.number.is_multiple_of(4) => {
                 client::Reply::NotLeader { leader: None }

@@ -6,19 +6,21 @@ use super::upgrade::objection;
 use super::{Hybrid, Phase};
 use crate::bounded::{List, Map};
 use crate::codec::{Codec, decode_all};
+use crate::council::Work;
 use crate::council::member::{Host, Packet};
 use crate::group::wiring::Wiring;
-use crate::group::{Answer, client_of};
+use crate::group::{Answer, OPERATOR, client_of};
 use crate::id::{ClientId, Digest, EntryId, Index, Slot};
 use crate::limits::MOST;
+use crate::member::encoded::Command;
 use crate::member::frames::Encoding;
+use crate::member::growth::Room;
 use crate::member::mode::{Context, Drive};
 use crate::member::requests::{
     Attempt, Caller, DECREE, Reply, SignedDecree, Unfit, Verdict, name_of_answer,
 };
 use crate::member::{Config, Keys, State};
 use crate::pbft::CLIENT;
-use crate::replica::Outcome;
 
 /// The clients that wait.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
@@ -92,9 +94,12 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         };
         let Some(request) = request else { return cx.reply(from, Reply::Rejected) };
         let is_open = self.council.is_open((request.request.client, request.request.sequence));
-        match objection(self.group.replica().state(), &request.request).filter(|_| is_open) {
-            // The client repeats its request.
+        let room = if is_open { self.room_for(&request, cx) } else { Room::Enough };
+        let objection = objection(self.group.replica().state(), &request.request);
+        match objection.filter(|_| is_open).or((room == Room::Lacking).then_some(Unfit::Grows)) {
+            // In both cases the client repeats its request.
             Some(Unfit::TooNew) if self.expects_version() => return,
+            None if room == Room::Unknown => return,
             Some(why) => {
                 self.host.sign_answer(from, request.name, encoding!(Verdict::<()>::Unfit(why)), cx);
                 return;
@@ -104,6 +109,23 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         // There is room for each client that has a key.
         let _ = self.host.callers.all.insert(request.request.client, (from, request.name, None));
         self.take_request(CLIENT, request, cx);
+    }
+
+    /// Whether the state has room for a client's request. One that the council holds already will be ordered anyway.
+    fn room_for(&self, it: &Checked<K>, cx: &mut Context<'_>) -> Room {
+        let replica = self.group.replica();
+        let client = it.request.client;
+        let Work::Command(decree) = &it.request.work else { return Room::Enough };
+        match decree.critical_commands() {
+            [Command::Whole(bytes)]
+                if replica.is_too_large()
+                    && client != OPERATOR
+                    && !self.council.has_request(&it.signed) =>
+            {
+                cx.room_for(replica, (client, self.group.opening().term()), bytes)
+            }
+            _ => Room::Enough,
+        }
     }
 
     pub(super) fn check_request(
@@ -155,7 +177,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             return;
         }
         for (&client, &(_, name, at)) in self.host.callers.all.clone().iter() {
-            if let Some(Outcome::Done(response)) = at.map(|at| self.group.outcome(client, at)) {
+            if let Some(response) = at.and_then(|at| self.group.responses(client, at).next()) {
                 self.host.conclude((client, name), &Verdict::Applied(response.clone()), cx);
             }
         }

@@ -181,6 +181,7 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
 
     const CAPACITIES: u64 =
         capacities(0, &[MESSAGE, MOST.batch, MOST.sessions, PAYLOAD, REPORTED, REQUESTS]);
+    const MEMBER_IN_SNAPSHOT: usize = 0;
     type Seed = recovery::Seed<K>;
     type Message = List<u8, MESSAGE>;
 

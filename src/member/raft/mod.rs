@@ -182,6 +182,7 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
     const NUMBER: u8 = 1;
 
     const CAPACITIES: u64 = 0;
+    const MEMBER_IN_SNAPSHOT: usize = 49;
     type Seed = recovery::Seed;
     type Message = List<u8, RAFT_MESSAGE>;
 

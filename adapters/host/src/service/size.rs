@@ -155,7 +155,7 @@ pub(crate) fn is_refused_for_size<S: StateMachine>(
     let is_short = || {
         postcard::serialize_with_flavor(command, Size::default()).is_ok_and(|it: usize| it <= SHORT)
     };
-    raft.leads() && !shrinks.unwrap_or_else(|| has_room && is_short())
+    !shrinks.unwrap_or_else(|| has_room && is_short())
 }
 
 /// The figures of the size of a state in memory.

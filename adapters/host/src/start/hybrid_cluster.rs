@@ -292,7 +292,7 @@ fn group<S: Service<Command: Codec>>(
     {
         return Err(StartError::Node(OpenError::Clock { behind }));
     }
-    let group = Group::quiescing(replica).map_err(StartError::Group)?;
+    let group = Group::quiescing(replica.with_reserve()).map_err(StartError::Group)?;
     let group = own.wall_clock.start(now, stored.held_back, group);
     Ok(newest
         .filter(|it| Some(it.0) != base)

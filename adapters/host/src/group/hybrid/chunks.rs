@@ -94,9 +94,10 @@ mod tests {
         copies.want(Some(wanted.checkpoint));
         let before = copies.clone();
         assert_eq!(copies.take(from, other, 10, b"abc"), None);
-        assert_eq!(copies.take(from, wanted, MOST.snapshot + 1, b"abc"), None);
+        let longest = MOST.snapshot * quorate::limits::SNAPSHOT_RESERVE;
+        assert_eq!(copies.take(from, wanted, longest + 1, b"abc"), None);
         assert_eq!(copies, before);
-        assert!(matches!(copies.take(from, wanted, MOST.snapshot, b"abc"), Some(Next::Ask(_))));
+        assert!(matches!(copies.take(from, wanted, longest, b"abc"), Some(Next::Ask(_))));
         assert_eq!(chunk(Place { offset: u32::MAX, ..wanted }, b"abc"), None);
     }
 }

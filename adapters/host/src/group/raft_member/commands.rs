@@ -65,6 +65,7 @@ impl<N: NodeView> RaftMember<N> {
         {
             ReplyBody::Rejected(why)
         } else if replica.is_too_large()
+            && replica.raft().leads()
             && let Some((state, command)) = self.0.service(command)
             && size::is_refused_for_size(replica, command, N::Service::shrinks(command))
         {

@@ -199,7 +199,8 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
         .map_or_else(|| Ok(Rules::new(members, &limits)), |it| it.charter(members, &limits))?;
     let is_empty = replica.raft().log().last() == EntryId::ZERO;
     let held_back = held_back(platform, &config.council.data)?;
-    let mut group = clock.start(now, held_back, Group::new(replica).map_err(StartError::Group)?);
+    let group = Group::new(replica.with_reserve()).map_err(StartError::Group)?;
+    let mut group = clock.start(now, held_back, group);
     if let Some(newest) = newest {
         group = group.with_snapshot(&newest);
     }

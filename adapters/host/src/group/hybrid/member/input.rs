@@ -2,17 +2,19 @@
 
 use super::packet::Packet;
 use super::{Effect, HybridMember};
-use crate::group::council::{self, Heard};
+use crate::group::council::{self, Heard, Understood};
 use crate::group::hybrid::chunks::{self, Message};
 use crate::group::hybrid::core::GroupHolder;
 use crate::group::hybrid::rules::{Rules, is_critical};
 use crate::group::raft::driver;
 use crate::group::raft::member::Host;
 use crate::service::Service;
+use crate::service::size::is_refused_for_size;
 use crate::wire::frame::{Kind, body_of};
 use crate::wire::protocol::MemberMessage;
 use quorate::__private::wiring::{Next, Place, Wiring};
 use quorate::codec::Codec;
+use quorate::council::Work;
 use quorate::group::Input;
 use quorate::id::{Index, Members, Slot};
 use quorate::time::Now;
@@ -47,6 +49,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             {
                 return;
             }
+            Heard::Request(it) if !self.others.contains(from) && self.lacks_room_for(&it) => return,
             other => other,
         };
         if let Heard::Request(it) = &heard {
@@ -66,6 +69,17 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         let mut all = Vec::new();
         self.council.hear(self.clock.at(now), from, heard, &mut all);
         self.go_on(now, all, effects);
+    }
+
+    /// Whether a client's new request has a critical command that may grow a state which is too large. This member then does not pass it
+    /// to the council. It cannot tell the client that the request is void, because another member may have taken it.
+    fn lacks_room_for(&self, it: &Understood<Rules<S>>) -> bool {
+        let replica = self.group().replica();
+        let Work::Command(decree) = &it.request.work else { return false };
+        let is_refused = |it| is_refused_for_size(replica, it, S::shrinks(it));
+        replica.is_too_large()
+            && self.council.core.is_open((it.request.client, it.request.sequence))
+            && decree.critical_commands().iter().any(is_refused)
     }
 
     /// Handles any other packet of a member. Returns the event for the node that it contains, if it does.

@@ -1,0 +1,156 @@
+//! Keeps commands that grow the state out of the log while the state is [too large](crate::replica::Replica::with_reserve).
+//!
+//! The state machine [says](crate::StateMachine::shrinks_state) which commands do that. If it does not, the member tries the command on a
+//! clone. A guess would not do: if it were wrong often enough, it would use up the reserve, and nothing could shrink the state any more.
+//!
+//! Only the member that a client asks decides this. Members measure at different times, so none holds another one to its own view.
+
+use super::encoded::Encoded;
+use super::frames::Checksum;
+use super::mode::Context;
+use super::requests::{Ask, Caller, Reply, Unfit};
+use super::{State, Stop};
+use crate::codec::Count;
+use crate::id::{ClientId, EntryId, Term};
+use crate::replica::{Outcome, Replica};
+use crate::state_machine::Position;
+use crate::time::{Instant, Span};
+use core::cmp::Ordering;
+
+/// After a trial, the next one waits so long for each MiB of the state. So trials leave time for heartbeats.
+const PAUSE: Span = Span::millis(20);
+
+/// A command that is under way is assumed to grow the state by the longest command and so many bytes.
+const AROUND_COMMAND: usize = 32;
+
+/// What the trials of a member have left.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) struct Trials {
+    next_at: Instant,
+    /// Whether a trial has changed the state itself, because its clone shares memory with it.
+    has_spoiled_state: bool,
+}
+
+impl Trials {
+    pub(super) fn why_unusable(self) -> Option<Stop> {
+        self.has_spoiled_state.then_some(Stop::SharedState)
+    }
+}
+
+/// Whether the log may get a command.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Room {
+    Enough,
+    /// The client must ask again.
+    Unknown,
+    Lacking,
+}
+
+/// The bytes of a state's encoding. One that cannot be encoded counts as the longest.
+pub(super) fn size_of_state(state: &impl State) -> usize {
+    let mut count = Count::default();
+    state.snapshot(&mut count).map_or(usize::MAX, |()| count.0)
+}
+
+fn checksum_of(state: &impl State) -> u64 {
+    let mut sum = Checksum::NEW;
+    let _ = state.snapshot(&mut sum);
+    sum.0
+}
+
+impl Context<'_> {
+    /// Whether a state that is too large has room for a client's command in an entry of this term.
+    #[cold]
+    pub(super) fn room_for<S: State>(
+        &mut self,
+        replica: &Replica<Encoded<S>>,
+        (client, term): (ClientId, Term),
+        bytes: &[u8],
+    ) -> Room {
+        let Some(command) = &Encoded::<S>::decode(bytes) else {
+            // Such bytes have no effect, but they take an entry.
+            return if replica.overflows() { Room::Lacking } else { Room::Enough };
+        };
+        let change = match S::shrinks_state(command) {
+            Some(true) => Ordering::Less,
+            Some(false) => Ordering::Greater,
+            None if self.now.mono < self.waiting.trials.next_at => return Room::Unknown,
+            None => {
+                let last = replica.applied();
+                let entry = EntryId::new(term, last.entry.index.next());
+                let stamp = replica.clock().clone().stamp(self.now).unwrap_or(last.stamp);
+                let at = Position { entry, stamp };
+                self.try_out(replica, (client, at), command)
+            }
+        };
+        match change {
+            Ordering::Less => Room::Enough,
+            Ordering::Equal if !replica.overflows() => Room::Enough,
+            _ => Room::Lacking,
+        }
+    }
+
+    /// Compares the size of a state after a command with its size before.
+    #[inline(never)]
+    fn try_out<S: State>(
+        &mut self,
+        replica: &Replica<Encoded<S>>,
+        (client, at): (ClientId, Position),
+        command: &S::Command,
+    ) -> Ordering {
+        let state = &replica.state().inner;
+        let before = size_of_state(state);
+        let checksum = checksum_of(state);
+        let mut clone = state.clone();
+        clone.apply_for(client, at, command);
+        let mebibytes = if before == usize::MAX { replica.state_limit() } else { before } >> 20;
+        self.waiting.trials = Trials {
+            next_at: self.now.mono.after(PAUSE.times(mebibytes as u64)),
+            has_spoiled_state: checksum_of(state) != checksum,
+        };
+        if self.waiting.trials.has_spoiled_state {
+            return Ordering::Greater;
+        }
+        size_of_state(&clone).cmp(&before)
+    }
+
+    /// Answers a normal request that the log must not get now. Returns whether it has.
+    #[inline]
+    pub(super) fn refuses_for_size<S: State>(
+        &mut self,
+        replica: &Replica<Encoded<S>>,
+        (from, ask): (Caller, Ask),
+        bytes: &[u8],
+    ) -> bool {
+        if !replica.raft().leads() {
+            return false;
+        }
+        let each = self.own.config.longest_command().saturating_add(AROUND_COMMAND);
+        let (client, sequence) = match ask {
+            Ask::Open(..) | Ask::Command(..)
+                if replica.may_overflow_unseen(self.waiting.held_count(), each) =>
+            {
+                self.reply(from, Reply::Busy);
+                return true;
+            }
+            // The sessions of clients that are refused would fill the log.
+            Ask::Open(_, client) if replica.overflows() => (client, 0),
+            Ask::Command(_, client, sequence) if replica.is_too_large() => (client, sequence),
+            _ => return false,
+        };
+        if let Outcome::Done(response) = replica.outcome(client, sequence) {
+            self.respond(from, response.clone());
+            return true;
+        }
+        match self.room_for(replica, (client, replica.raft().term()), bytes) {
+            Room::Enough => return false,
+            Room::Unknown => self.reply(from, Reply::Busy),
+            // The client sends its command with the next attempt.
+            Room::Lacking if sequence == 0 && bytes.is_empty() => {
+                self.answer(from, encoding!(Reply::Busy, Unfit::Grows));
+            }
+            Room::Lacking => _ = self.answer(from, encoding!(Reply::Rejected, Unfit::Grows)),
+        }
+        true
+    }
+}

@@ -1,0 +1,255 @@
+//! How near the state is to its limit. A state that fits no snapshot keeps the log from being compacted, and a full log takes no command,
+//! not even one that would shrink the state. A *reserve* keeps a group from getting there:
+//!
+//! 1. A snapshot may be as long as the backend allows, so a group goes on compacting its log while its state is
+//!    [too large](Replica::is_too_large). At least an eighth of that length is above the limit.
+//! 2. Meanwhile the host of a leader takes only commands that do not grow the state.
+//! 3. A replica measures its state when the entries since the last measurement may have brought it to the limit, at 1 KiB each.
+//! 4. No command can remove the responses in sessions, so those have [an allowance](super::responses) of their own.
+//!
+//! One command can still pass the whole reserve, above all on a board. The state then [overflows](Replica::overflows), and the rest of the
+//! log is kept for commands that shrink it.
+//!
+//! **Rejected designs**
+//!
+//! - *Undoing each command that passes the limit.* Every member would copy and encode its state for every command.
+//! - *A reserve of a few times the configured limit.* Many clients at once pass it, and each election then uses up some of the log.
+
+use super::{Output, Replica};
+use crate::event::Event;
+use crate::id::Index;
+use crate::limits::LONGEST_SNAPSHOT;
+use crate::machine::Outbox;
+use crate::state_machine::StateMachine;
+use crate::time::Instant;
+use core::hash::{Hash, Hasher};
+use core::num::NonZeroU32;
+
+/// A state of fewer bytes is encoded within a step, as often as necessary.
+pub(super) const SMALL: usize = 1 << 20;
+/// A state that is too large is encoded again after one election timeout for each [`SMALL`] of it, and after so many at most.
+const LONGEST_PAUSE: usize = 20;
+/// By how many bytes an entry is assumed to grow the state at most.
+const GROWTH: usize = 1 << 10;
+const NEVER: Index = Index::new(u64::MAX);
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Level {
+    Low,
+    /// At least four fifths of the limit are used.
+    Large,
+    TooLarge,
+    /// The state fits no snapshot.
+    Overflowing,
+}
+
+/// What a replica knows of the size of its state.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Size {
+    /// The limit of the configuration, if the replica has a reserve above that.
+    reserved: Option<NonZeroU32>,
+    level: Level,
+    /// Whether the host was last told that the state is too large.
+    is_reported: bool,
+    /// By how many bytes a snapshot could have been longer.
+    room: u32,
+    /// The state is measured again when this entry is applied, but not before that time.
+    next: Index,
+    not_before: Instant,
+}
+
+/// Adds nothing, because recordings contain the hashes of replicas.
+impl Hash for Size {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
+
+impl Size {
+    pub(super) const UNKNOWN: Self = Self {
+        reserved: None,
+        level: Level::Low,
+        is_reported: false,
+        room: 0,
+        next: NEVER,
+        not_before: Instant::ORIGIN,
+    };
+
+    /// The state has gone back to an earlier entry.
+    pub(super) fn forget(&mut self) {
+        if self.next != NEVER {
+            self.next = Index::ZERO;
+        }
+    }
+}
+
+impl<S: StateMachine> Replica<S> {
+    /// The same replica, which goes on compacting its log while its state is [too large](Self::is_too_large). Its snapshots may have
+    /// [`SNAPSHOT_RESERVE`](crate::limits::SNAPSHOT_RESERVE) times the highest limit of the backend, so the group still has room for the
+    /// commands that shrink the state. Without an allocator, a state is too large from seven eighths of that limit on. Snapshots leave the
+    /// oldest responses out when those take a quarter of the limit. Call this after recovery, for all members of a group.
+    #[must_use]
+    pub fn with_reserve(mut self) -> Self {
+        self.keep_reserve();
+        self
+    }
+
+    pub(crate) fn keep_reserve(&mut self) {
+        let limit = self.configured_limit();
+        self.size.reserved = u32::try_from(limit).ok().and_then(NonZeroU32::new);
+        self.raft.allow_snapshots_of(LONGEST_SNAPSHOT);
+        self.sessions.allow(limit / 4);
+        let stored = self.raft.snapshot().map_or(0, |it| it.size as usize);
+        self.take_size(self.applied.entry.index, Some(stored));
+        self.size.not_before = Instant::ORIGIN;
+    }
+
+    fn configured_limit(&self) -> usize {
+        self.size.reserved.map_or(self.raft.config().limits.snapshot, |it| it.get() as usize)
+    }
+
+    /// The bytes above which the state is [too large](Self::is_too_large).
+    #[must_use]
+    pub fn state_limit(&self) -> usize {
+        self.configured_limit().max(self.state.raised_limit() as usize)
+    }
+
+    /// The most bytes of a snapshot.
+    pub(crate) fn longest_snapshot(&self) -> usize {
+        self.raft.config().limits.snapshot
+    }
+
+    /// The limit, or less if that would leave no reserve.
+    fn most_without_reserve(&self) -> usize {
+        let longest = self.longest_snapshot();
+        let least_reserve = if self.size.reserved.is_some() { longest / 8 } else { 0 };
+        self.state_limit().min(longest.saturating_sub(least_reserve))
+    }
+
+    /// Whether the state was larger than [its limit](crate::limits::Limits::snapshot) when it was last encoded. The host of a leader
+    /// should then take only commands that make the state smaller. Without a [reserve](Self::with_reserve) the log fills up meanwhile.
+    #[must_use]
+    #[inline]
+    pub fn is_too_large(&self) -> bool {
+        self.size.level >= Level::TooLarge
+    }
+
+    /// Whether the state fitted no snapshot when it was last encoded.
+    pub(crate) fn overflows(&self) -> bool {
+        self.size.level == Level::Overflowing
+    }
+
+    /// Whether the rest of the log is kept for commands that shrink the state.
+    pub(super) fn spares_log(&self) -> bool {
+        self.overflows()
+            && self.size.reserved.is_some()
+            && self.window.len() >= (self.raft.config().limits.entries / 4).saturating_mul(3)
+    }
+
+    /// Whether the state may overflow before this member sees it. That is so if the entries that are not applied yet and `more` commands
+    /// would use up the room with `each` bytes, or if half a log of earlier leaders is not applied yet.
+    pub(crate) fn may_overflow_unseen(&self, more: usize, each: usize) -> bool {
+        let unapplied = self.raft.log().last().index.above(self.applied.entry.index);
+        let bytes = unapplied.saturating_add(more as u64).saturating_mul(each as u64);
+        let is_far_behind = self.applied.entry.term != self.raft.term()
+            && unapplied >= self.raft.config().limits.entries as u64 / 2;
+        bytes > u64::from(self.size.room) || is_far_behind
+    }
+
+    /// Whether an attempt at a snapshot would only repeat one that has failed.
+    pub(super) fn is_snapshot_futile(&self) -> bool {
+        self.overflows()
+            && (self.applied.entry.index < self.size.next || self.now < self.size.not_before)
+    }
+
+    /// Measures the state if that is due.
+    #[inline]
+    pub(super) fn watch_size<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
+        if self.applied.entry.index >= self.size.next {
+            self.measure(out);
+        }
+    }
+
+    /// A large state is measured by a snapshot, which the host may encode on another thread. That waits while a follower receives the
+    /// former one, whose transfer it would end.
+    #[cold]
+    fn measure<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
+        let at = self.size.not_before;
+        if self.now < at {
+            self.due_at = Some(self.due_at.map_or(at, |it| it.min(at)));
+        } else if !self.is_too_large() || self.state_limit() < SMALL || self.raft.has_liars() {
+            self.count_bytes(out);
+        } else if self.may_replace_snapshot() {
+            self.begin_snapshot(out);
+        }
+    }
+
+    fn may_replace_snapshot(&self) -> bool {
+        self.may_take_snapshot() && !self.raft.is_sending()
+    }
+
+    fn count_bytes<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
+        let size = self.snapshot_size().filter(|it| *it <= self.longest_snapshot());
+        let before = self.size.level;
+        self.take_size(self.applied.entry.index, size);
+        if self.size.level != before || self.size.is_reported != self.is_too_large() {
+            self.report_size(size, out);
+        }
+        // A follower with an older program takes no snapshot above the limit.
+        let stored = self.raft.snapshot().filter(|it| it.size as usize > self.state_limit());
+        if stored.is_some() && !self.is_too_large() && self.may_replace_snapshot() {
+            self.begin_snapshot(out);
+        }
+    }
+
+    /// Takes the size of a snapshot after this entry. `None` if the state has fitted none.
+    pub(super) fn note_snapshot<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        at: Index,
+        size: Option<u32>,
+        out: &mut X,
+    ) {
+        let size = size.map(|it| it as usize);
+        self.take_size(at, size);
+        self.report_size(size, out);
+    }
+
+    /// Sets the level, and plans the next measurement.
+    fn take_size(&mut self, at: Index, size: Option<usize>) {
+        let limit = self.most_without_reserve();
+        self.size.level = match size {
+            None => Level::Overflowing,
+            Some(it) if it > limit => Level::TooLarge,
+            Some(it) if it >= (limit / 5).saturating_mul(4) => Level::Large,
+            Some(_) => Level::Low,
+        };
+        let longest = self.longest_snapshot();
+        let bytes = size.unwrap_or(longest);
+        self.size.room = longest.saturating_sub(bytes).try_into().unwrap_or(u32::MAX);
+        if self.is_too_large() {
+            let timeouts = (size.unwrap_or(limit) / SMALL).min(LONGEST_PAUSE) as u64;
+            self.size.next = at.next();
+            self.size.not_before =
+                self.now.after(self.raft.config().election_timeout.times(timeouts));
+        } else {
+            // Near the limit the measurements cost each entry 4 KiB at most.
+            let entries = (limit.saturating_sub(bytes).max(bytes / 4) / GROWTH).max(1) as u64;
+            self.size.next = self.size.reserved.map_or(NEVER, |_| at.plus(entries));
+            self.size.not_before = Instant::ORIGIN;
+        }
+    }
+
+    fn report_size<X: Outbox<Output> + ?Sized>(&mut self, size: Option<usize>, out: &mut X) {
+        let limit = u32::try_from(self.most_without_reserve()).unwrap_or(u32::MAX);
+        if self.size.is_reported != self.is_too_large() {
+            self.size.is_reported = self.is_too_large();
+            out.event(if self.is_too_large() {
+                Event::StateTooLarge { limit }
+            } else {
+                Event::StateFits
+            });
+        }
+        if self.size.level == Level::Large {
+            let bytes = size.and_then(|it| it.try_into().ok()).unwrap_or(limit);
+            out.event(Event::StateLarge { bytes, limit });
+        }
+    }
+}
