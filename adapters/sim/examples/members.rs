@@ -16,7 +16,7 @@ struct Asked {
 fn asked() -> Option<Asked> {
     let mut words = std::env::args().skip(1);
     let seeds = words.next()?.parse().ok()?..words.next()?.parse().ok()?;
-    let mut asked = Asked { seeds, liars: None, families: Families::USUAL };
+    let mut asked = Asked { seeds, liars: None, families: Families::NONE };
     for word in words {
         match word.parse() {
             Ok(liars) => asked.liars = Some(liars),

@@ -16,7 +16,7 @@ struct Asked {
 fn asked() -> Option<Asked> {
     let mut words = std::env::args().skip(1);
     let seeds = words.next()?.parse().ok()?..words.next()?.parse().ok()?;
-    let mut asked = Asked { seeds, kind: None, families: Families::USUAL };
+    let mut asked = Asked { seeds, kind: None, families: Families::NONE };
     for word in words {
         match Kind::named(&word) {
             Some(kind) => asked.kind = Some(kind),

@@ -152,7 +152,7 @@ fn kind(name: &str) -> Result<Kind, &'static str> {
 }
 
 fn families(names: &str) -> Result<Families, String> {
-    let known = Family::ALL.map(Family::name).join(", ");
+    let known = Family::SWITCHED.map(Family::name).join(", ");
     Families::named(names).ok_or(format!("write `all`, or some of {known}"))
 }
 

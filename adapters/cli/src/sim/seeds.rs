@@ -157,7 +157,7 @@ impl Report for byzantine::Report {
 
 /// Runs the seeds of a machine, several at a time. The last line that it prints is the result.
 pub(super) fn run(asked: &Run) -> ExitCode {
-    let families = asked.faults.unwrap_or(Families::USUAL);
+    let families = asked.faults.unwrap_or(Families::NONE);
     match asked.machine {
         Machine::Node if asked.lifetime => run_with(asked, |seed, story| {
             let kinds = nodes::Kind::REPLACEABLE;

@@ -3,7 +3,7 @@
 use super::ledger::{Command, Ledger};
 use quorate::__private::sandbox::{Note, Setting};
 use quorate::Event;
-use quorate::member::client::{Outcome, Request};
+use quorate::member::client::{Outcome, Refusal, Request};
 use quorate::member::{Output, Status};
 use std::collections::BTreeMap;
 
@@ -35,6 +35,9 @@ impl Marks {
             Note::Ended(_, Outcome::Done(_)) => "commands answered",
             Note::Ended(_, Outcome::Unmerged(_)) => "commands answered without a quorum",
             Note::Ended(_, Outcome::Changed) => "generations",
+            Note::Ended(_, Outcome::Refused(Refusal::StateTooLarge)) => {
+                "commands refused for their growth"
+            }
             Note::Ended(_, Outcome::Refused(_)) => "requests refused",
             Note::Output(Output::Evidence { .. }) => "pieces of evidence",
             Note::Output(Output::Status(Status::Left)) => "members that left",
@@ -43,7 +46,8 @@ impl Marks {
                 Event::Installed { .. } => "states fetched",
                 Event::Misled { .. } => "members misled",
                 Event::EpochOpened { .. } => "epochs opened",
-                Event::StateTooLarge { .. } => "states too large for a snapshot",
+                Event::StateTooLarge { .. } => "states above their limit",
+                Event::StateFits => "states that fit again",
                 Event::SessionEvicted { .. } => "sessions evicted",
                 _ => return,
             },

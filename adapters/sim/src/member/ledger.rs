@@ -29,8 +29,15 @@ pub(super) fn select_release(release: u32) {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Padding(pub(super) u32);
 
+impl Padding {
+    pub(super) const UNENCODABLE: Self = Self(u32::MAX);
+}
+
 impl Codec for Padding {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        if *self == Self::UNENCODABLE {
+            return Err(NoRoom);
+        }
         self.0.encode(sink)?;
         sink.put(&vec![0; self.0 as usize])
     }
@@ -244,6 +251,15 @@ impl StateMachine for Ledger {
 
     fn due(&self) -> Option<(Stamp, Command)> {
         self.leases.due().map(|(at, _)| (at, Command::Expire))
+    }
+
+    /// Members of the first release must find that out for every command.
+    fn shrinks_state(command: &Command) -> Option<bool> {
+        match command {
+            Command::Shrink if RELEASE.get() == 2 => Some(true),
+            Command::Write(..) if RELEASE.get() == 2 => Some(false),
+            _ => None,
+        }
     }
 
     fn newest_version() -> u32 {

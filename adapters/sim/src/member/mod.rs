@@ -10,8 +10,9 @@
 //! | M6 | no correct member stops, leaves unasked, or cannot start from its files |
 //! | M7 | no correct member is accused |
 //! | M8 | after a few ticks, a member's deadline lies ahead |
-//! | M9 | after the faults, changes end, commands are answered, members reach one state, and one with erased files stops |
+//! | M9 | after the faults, changes end, commands are answered, the state fits again, members reach one state, and one with erased files stops |
 //! | M10 | no two clients hold the lease at once, each counting from when it sent its request |
+//! | M11 | the group's version does not rise while a founder has the first release |
 //!
 //! M9 is *healing*: each goal has a bound that follows from the timeouts, the round trips, the bytes and the bandwidth. The others are
 //! *safety*. With liars, M1 to M3 and M10 are about critical commands and the commands before them, and M4 and M5 are not promised.
@@ -19,6 +20,8 @@
 
 mod coverage;
 mod ledger;
+#[cfg(test)]
+mod limits;
 mod oracle;
 pub(crate) mod run;
 #[cfg(test)]
@@ -52,5 +55,5 @@ pub struct Report {
 /// Runs a seed. With a number of liars, every seed has a hybrid group. Otherwise three in four have one, and most of those have liars.
 #[must_use]
 pub fn run(seed: u64, liars: Option<usize>, with_log: bool) -> Report {
-    run::run_with(Families::USUAL, seed, liars, with_log)
+    run::run_with(Families::NONE, seed, liars, with_log)
 }

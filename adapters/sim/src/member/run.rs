@@ -21,12 +21,12 @@ const ACTIONS: usize = 400;
 /// The most founders. A board has five seats.
 const FOUNDERS: usize = if MOST.members < 8 { 4 } else { 7 };
 
-/// Runs a seed as [`run`](super::run) does, with some of these families of faults.
+/// Runs a seed as [`run`](super::run) does, with these switches for families of faults.
 #[must_use]
-pub fn run_with(families: Families, seed: u64, liars: Option<usize>, with_log: bool) -> Report {
+pub fn run_with(switches: Families, seed: u64, liars: Option<usize>, with_log: bool) -> Report {
     let rng = &mut Rng::new(seed);
-    let is_hybrid = liars.is_some() || seed % 8 >= if families == Families::USUAL { 2 } else { 4 };
-    let mut conditions = Conditions::draw(families, FOUNDERS as u64, rng);
+    let is_hybrid = liars.is_some() || seed % 8 >= if switches == Families::NONE { 2 } else { 4 };
+    let mut conditions = Conditions::draw(switches.of_seed(seed), FOUNDERS as u64, rng);
     if conditions.families.has(Family::Changes) && rng.below(2) == 0 {
         // The timeout for a WAN. Not every wait of a founder follows from it.
         conditions.timeout = conditions.timeout.max(Span::secs(1));
@@ -41,10 +41,11 @@ pub fn run_with(families: Families, seed: u64, liars: Option<usize>, with_log: b
     let usual = if is_hybrid { quorum::liars(founders).min(rng.below(4) as usize) } else { 0 };
     let frame = [384, 512, 1_232][rng.below(3) as usize];
     let mut setup = Setup { conditions, select_release, ..Setup::new(rng.draw(), founders, frame) };
+    let liars = liars.unwrap_or(usual);
     let mut run = Run {
-        workload: Workload::draw(&mut setup, rng),
+        workload: Workload::draw(&mut setup, liars > 0, rng),
         setup,
-        liars: liars.unwrap_or(usual),
+        liars,
         report: Report { seed, story: with_log.then(String::new), ..Report::default() },
         oracle: Oracle::default(),
     };

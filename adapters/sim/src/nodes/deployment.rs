@@ -71,6 +71,8 @@ pub(super) struct Deployment {
     pub(super) turnover: Option<Turnover>,
     /// The flag about the rules number with which nodes are started.
     pub(super) rules: Policy,
+    /// The place of a node that is started with `--keep-rules` instead.
+    pub(super) keeper: Option<usize>,
     /// Each version of a hybrid cluster's directory that a correct node has had.
     pub(super) directories: SortedMap<u64, hybrid_cluster::directory::Directory>,
     /// The ids of all nodes that lie or have lied.
@@ -126,6 +128,7 @@ impl Deployment {
             life: None,
             turnover: None,
             rules: Policy::Raise,
+            keeper: None,
             directories: SortedMap::new(),
             liars: SortedSet::new(),
             operator: Operator::default(),

@@ -8,6 +8,7 @@ use super::liar::{Command, Liar};
 use super::node::Node;
 use super::state::{AnyCommand, State};
 use crate::swarm::oracle::{Verdict, ensure};
+use quorate::__private::sandbox::Family;
 use quorate::id::GroupId;
 use quorate::time::Span;
 use quorate_host::config::Member;
@@ -105,6 +106,9 @@ impl Deployment {
             let at = self.any_node();
             self.make_liar(at);
         }
+        if self.has(Family::Releases) {
+            self.choose_keeper();
+        }
         for at in 0..self.nodes.len() {
             if self.world.rng.below(6) == 0 {
                 self.misconfigure(at);
@@ -115,6 +119,7 @@ impl Deployment {
             let pause = self.world.rng.below(300_000);
             self.run(pause)?;
         }
+        self.upgrade_keeper()?;
         self.create_groups()
     }
 

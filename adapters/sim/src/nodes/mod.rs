@@ -17,6 +17,8 @@
 //! | N9 | of several restored nodes exactly one goes on; if they reach each other, no other one ever leads |
 //! | N10 | a group refuses to remove a node that is no member, and a command that its rules do not know |
 //! | N11 | no move of a replica lowers the number of faults that its group tolerates |
+//! | N12 | a group does not raise its rules while a member keeps them |
+//! | N13 | a group whose state is above its limit refuses long commands, and takes them again once short ones have shrunk the state |
 //!
 //! A lying leader can forge normal commands, so with a liar N1 holds only for critical commands, and N2, N3 and N8 do not hold. At most one node of a group has a
 //! damaged data folder at a time. This crate's `README.md` lists the faults, and all cases in which an oracle asks for less.
@@ -169,7 +171,7 @@ pub fn run(seed: u64, with_log: bool) -> Report {
 /// Runs a seed with nodes of this kind. In every third run of a cluster, nodes come and go during the faults.
 #[must_use]
 pub fn run_kind(seed: u64, kind: Kind, with_log: bool) -> Report {
-    run_nodes_with(Families::USUAL, seed, kind, with_log)
+    run_nodes_with(Families::NONE, seed, kind, with_log)
 }
 
 /// Runs the long life of a group or a cluster, whose nodes are replaced until no founder is left. The seed draws the timeouts, the

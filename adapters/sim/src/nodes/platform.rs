@@ -2,6 +2,7 @@
 
 use super::Kind;
 use super::data_folder::DataFolder;
+use super::families::LOW_LIMIT;
 use super::lines::FILES;
 use crate::disk::SimDisk;
 use quorate::limits::Limits;
@@ -48,6 +49,7 @@ pub(super) struct Computer {
     pub(super) kind: Kind,
     pub(super) node: u64,
     pub(super) slots: Option<usize>,
+    pub(super) has_low_limit: bool,
     /// The incarnation that a new data folder gets.
     pub(super) incarnation: u64,
     /// The number of the machine's boot, and its wall clock less its uptime.
@@ -123,7 +125,8 @@ impl Platform for Computer {
 
     fn limits(&self, usual: Limits) -> Limits {
         let members = self.slots.unwrap_or(usual.members);
-        let low = Limits { members, entries: 256, batch: 32, window: 64, ..usual };
+        let snapshot = if self.has_low_limit { LOW_LIMIT } else { usual.snapshot };
+        let low = Limits { members, snapshot, entries: 256, batch: 32, window: 64, ..usual };
         if self.databases.is_some() {
             return Limits { entries: 96, runs: 32, batch: 8, window: 32, chunk: 256, ..low };
         }

@@ -7,15 +7,15 @@ use crate::swarm::oracle::{Verdict, Violation};
 use crate::world::World;
 use quorate::__private::sandbox::{Families, Family};
 
-/// Runs a seed as [`run_kind`](super::run_kind) does, with some of these families of faults.
+/// Runs a seed as [`run_kind`](super::run_kind) does, with these switches for families of faults.
 #[must_use]
 pub fn run_nodes_with(families: Families, seed: u64, kind: Kind, with_log: bool) -> Report {
     let mut deployment = Deployment::new(seed, kind, with_log);
-    if families == Families::USUAL && kind == Kind::Cluster && seed % 3 == 2 {
+    if families == Families::NONE && kind == Kind::Cluster && seed % 3 == 2 {
         deployment.settings = deployment.settings.of_turnover(&mut deployment.world.rng);
         return report_of(seed, deployment, &Deployment::turn_over);
     }
-    deployment.draw_conditions(families);
+    deployment.draw_conditions(families.of_seed(seed));
     report(seed, deployment)
 }
 

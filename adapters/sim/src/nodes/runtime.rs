@@ -24,6 +24,7 @@ use quorate_host::group::cluster::HAS_MOVED;
 use quorate_host::group::hybrid::MEMBERS_CHANGED;
 use quorate_host::group::hybrid_cluster::directory::{DIRECTORY, Directory};
 use quorate_host::server::{ConnectionId, Input, Job, Listener, Output, Server};
+use quorate_host::service::rules::Policy;
 use quorate_host::sorted::SortedMap;
 use quorate_host::storage::platform::Platform;
 use quorate_host::storage::store::DiskFailed;
@@ -95,6 +96,7 @@ impl Deployment {
             kind: self.settings.kind,
             node: node.id,
             slots: self.settings.slots,
+            has_low_limit: self.has_low_limit(),
             incarnation: wall,
             boot: (node.booted_at, Wall::from_micros(wall.saturating_sub(uptime))),
             rng,
@@ -114,7 +116,8 @@ impl Deployment {
         let now = node.now(self.world.now);
         self.stepping = at;
         self.programs.start(at);
-        let (merges, rules, liar) = (self.settings.merges, self.rules, self.liar.as_ref());
+        let rules = if self.keeper == Some(at) { Policy::Keep } else { self.rules };
+        let (merges, liar) = (self.settings.merges, self.liar.as_ref());
         let flags = Flags { merges, rules, join: &node.join, liar, lies: node.lies };
         let opened = (self.opener)(&node.file, &computer, now, flags)?;
         if let Some(config) = node.file.of_raft() {

@@ -1,10 +1,10 @@
-//! The switches for faults that the protocols do not survive yet.
+//! The faults that only some runs have, and the switches for those that the protocols do not survive yet.
 
 use crate::rng::Rng;
 
-/// Faults with a common remedy. A run draws them only if their switch is on.
+/// Faults with a common remedy.
 ///
-/// The change that mends a family moves it into [`Families::USUAL`], or deletes it where every run should have its faults.
+/// The change that mends a family removes it from [`Family::SWITCHED`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Family {
     /// Members get the second release of their state machine one by one. It has a new command, and mends one that the first fails at.
@@ -35,7 +35,11 @@ impl Family {
         Self::SlowProcessors,
     ];
 
-    /// The name of its switch.
+    /// Those that a run draws only if their switch is on.
+    pub const SWITCHED: [Self; 4] =
+        [Self::WallClocks, Self::Changes, Self::SlowLinks, Self::SlowProcessors];
+
+    /// Its name in reports, and that of its switch.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -57,8 +61,6 @@ pub struct Families(u8);
 impl Families {
     /// No family.
     pub const NONE: Self = Self(0);
-    /// Those that need no switch.
-    pub const USUAL: Self = Self::NONE;
 
     /// These and one more.
     #[must_use]
@@ -77,28 +79,29 @@ impl Families {
         Family::ALL.into_iter().filter(move |it| self.has(*it))
     }
 
-    /// The usual families, and those whose names this text lists between commas. `all` stands for every name.
+    /// The switches whose names this text lists between commas. `all` stands for every name.
     #[must_use]
     pub fn named(names: &str) -> Option<Self> {
-        names.split(',').try_fold(Self::USUAL, |set, name| {
+        names.split(',').try_fold(Self::NONE, |set, name| {
             let is_meant = |it: &Family| {
                 ["all", it.name()].iter().any(|it| it.eq_ignore_ascii_case(name.trim()))
             };
-            let mut meant = Family::ALL.into_iter().filter(is_meant).peekable();
+            let mut meant = Family::SWITCHED.into_iter().filter(is_meant).peekable();
             meant.peek()?;
             Some(meant.fold(set, Self::with))
         })
     }
 
-    /// Those of one run: any one, and each other one in a third of the runs. With all of them at once, few commands would be answered.
+    /// Those of one seed with these switches: one of the switched families, and each other one in a third of the seeds. With all of them
+    /// at once, few commands would be answered.
     #[must_use]
-    pub fn some(self, rng: &mut Rng) -> Self {
-        if self == Self::NONE {
-            return self;
-        }
-        let certain = rng.below(self.iter().count() as u64);
-        let drawn = self.iter().zip(0..).filter(|(_, nth)| *nth == certain || rng.below(3) == 0);
-        drawn.map(|(family, _)| family).fold(Self::NONE, Self::with)
+    pub fn of_seed(self, seed: u64) -> Self {
+        let rng = &mut Rng::new(!seed);
+        let place = rng.below(self.iter().count() as u64);
+        let certain = self.iter().nth(place.try_into().unwrap_or(0));
+        let is_on = |it: &Family| self.has(*it) || !Family::SWITCHED.contains(it);
+        let drawn = Family::ALL.into_iter().filter(is_on);
+        drawn.filter(|_| rng.below(3) == 0).chain(certain).fold(Self::NONE, Self::with)
     }
 }
 

@@ -51,9 +51,9 @@ impl Conditions {
         timeout: Span::millis(150),
     };
 
-    /// Conditions with some of these families, for a group of up to so many members.
+    /// Conditions with these families, for a group of up to so many members.
     pub fn draw(families: Families, members: u64, rng: &mut Rng) -> Self {
-        let mut it = Self { families: families.some(rng), ..Self::LOCAL };
+        let mut it = Self { families, ..Self::LOCAL };
         if it.families.has(Family::SlowLinks) {
             it.link = Link::draw(rng);
             it.client_link.latency = Span::micros(scaled(rng, 250, 250_000));

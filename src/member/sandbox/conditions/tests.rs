@@ -51,20 +51,25 @@ fn a_monotonic_clock_has_reached_a_deadline_when_it_is_due_and_not_long_before()
 #[test]
 fn switches_are_read_as_they_are_written() {
     let all = Families::named("all").unwrap();
-    assert!(all.iter().eq(Family::ALL));
+    assert!(all.iter().eq(Family::SWITCHED));
     assert_eq!(Families::named(&all.to_string()), Some(all));
-    assert_eq!(Families::named("Limits, limits"), Some(Families::USUAL.with(Family::Limits)));
-    assert_eq!([Families::named("limits,clocks"), Families::named("")], [None; 2]);
+    assert_eq!(Families::named("Changes, changes"), Some(Families::NONE.with(Family::Changes)));
+    assert_eq!([Families::named("changes,clocks"), Families::named("")], [None; 2]);
 }
 
 #[test]
 fn a_run_has_only_families_whose_switch_is_on() {
     let on = Families::NONE.with(Family::Changes).with(Family::SlowLinks);
-    let rng = &mut Rng::new(1);
-    for _ in 0..100 {
-        let drawn = Conditions::draw(on, 4, rng);
-        assert!(drawn.families != Families::NONE && drawn.families.iter().all(|it| on.has(it)));
-        assert_eq!(drawn.processor, Processor::IDEAL);
-        assert_eq!(Conditions::draw(Families::NONE, 4, rng), Conditions::LOCAL);
+    let mut seen = Families::NONE;
+    for seed in 0..100 {
+        let drawn = on.of_seed(seed);
+        assert!(on.iter().any(|it| drawn.has(it)));
+        seen = drawn.iter().fold(seen, Families::with);
+        assert!(Families::NONE.of_seed(seed).iter().all(|it| !Family::SWITCHED.contains(&it)));
     }
+    assert!(
+        Family::ALL
+            .iter()
+            .all(|it| seen.has(*it) == (on.has(*it) || !Family::SWITCHED.contains(it)))
+    );
 }

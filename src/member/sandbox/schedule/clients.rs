@@ -4,6 +4,7 @@ use super::super::user::CommandOf;
 use super::super::{Sandbox, SandboxKeys};
 use super::{Finding, Note, OPERATOR, Purpose, Schedule};
 use crate::id::NodeId;
+use crate::limits::MOST;
 use crate::machine::Machine;
 use crate::member::Mode;
 use crate::member::client::{self, Request};
@@ -73,8 +74,14 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         Ok(())
     }
 
-    /// New clients, each with a session of its own, send commands that make the snapshot longer.
+    /// New clients, each with a session of its own, send commands that make the snapshot longer. Sometimes the members that start from now
+    /// on ask for a higher limit.
     pub(super) fn grow(&mut self, choice: u8) -> Result<(), Finding> {
+        if choice < 8 {
+            let higher = self.group.config.limits().snapshot.saturating_mul(2).min(MOST.snapshot);
+            self.group.config = self.group.config.clone().with_state_limit(higher);
+            self.note(NodeId::ZERO, &Note::Did("wishes for a higher limit"))?;
+        }
         for nth in 0..choice / 8 {
             let user = usize::from(nth) % OPERATOR;
             if self.is_idle(user) {

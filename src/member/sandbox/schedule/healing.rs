@@ -33,6 +33,9 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         self.require_answer("no normal command is answered", Request::Normal, false)?;
         self.require_catching_up()?;
         self.require_all_commands()?;
+        if self.has(Family::Limits) {
+            self.require_room()?;
+        }
         if self.has(Family::Changes) {
             self.require_leaving()?;
         }
@@ -155,6 +158,20 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
             Ok(is_complete)
         })?;
         complete(self)
+    }
+
+    /// Commands that shrink the state bring it below its limit. The sessions and the counters alone may fill the lowest one.
+    fn require_room(&mut self) -> Result<(), Finding> {
+        if self.group.config.limits().snapshot < 8 << 10 {
+            return Ok(());
+        }
+        self.require("the state stays too large", &|it| {
+            let fits = it.correct().flatten().all(|it| !it.mode.replica().is_too_large());
+            if !fits {
+                it.command(0, Purpose::Shrink, 0, Request::Normal)?;
+            }
+            Ok(fits)
+        })
     }
 
     /// Each former member that starts with the present contacts learns of its removal.

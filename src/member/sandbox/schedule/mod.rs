@@ -289,6 +289,8 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
             let is_judged = !self.watch.faulty.contains(&node)
                 && !matches!(member.status(), Status::Stopped(_));
             if is_judged && self.applied.insert(node, member.applied()) != Some(member.applied()) {
+                let founders = self.group.config.founders.iter().map(|it| it.id);
+                self.watch.check_version(node, member.group_version(), founders)?;
                 return self.observer.applied(node, member.applied(), member.state());
             }
         } else if host.fuse.take().is_some() {

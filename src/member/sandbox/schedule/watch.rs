@@ -100,6 +100,25 @@ pub struct Watch {
 }
 
 impl Watch {
+    /// Checks a correct member's version. Only a founder is certain to have been asked for its own.
+    pub(super) fn check_version(
+        &self,
+        node: NodeId,
+        version: u32,
+        mut founders: impl Iterator<Item = NodeId>,
+    ) -> Result<(), Finding> {
+        let holds_back = |it: &NodeId| {
+            self.outdated.contains(it) && !self.faulty.contains(it) && !self.dismissed.contains(it)
+        };
+        match founders.find(holds_back) {
+            Some(old) if version > 1 => Err((
+                "M11",
+                format!("node {node} has version {version}, and node {old} the first release"),
+            )),
+            _ => Ok(()),
+        }
+    }
+
     /// Takes the next note.
     ///
     /// # Errors

@@ -30,7 +30,7 @@ struct Hunk {
     after: String,
 }
 
-/// All patches of a folder, in the order of their names.
+/// All patches of a folder, in the order of their names. One that names several machines is there once for each.
 ///
 /// # Errors
 /// What is wrong with which, on one line.
@@ -43,7 +43,9 @@ pub(super) fn read_all(folder: &Path) -> Result<Vec<Patch>, String> {
             let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
             let wrong = |why: String| format!("{}: {why}", path.display());
             let text = fs::read_to_string(&path).map_err(|error| wrong(error.to_string()))?;
-            patches.push(Patch::parse(&name, &text).map_err(wrong)?);
+            let patch = Patch::parse(&name, &text).map_err(wrong)?;
+            let for_machine = |it: &str| Patch { machine: it.to_owned(), ..patch.clone() };
+            patches.extend(patch.machine.split_whitespace().map(for_machine));
         }
     }
     patches.sort_by(|one, other| one.name.cmp(&other.name));
@@ -71,8 +73,9 @@ impl Patch {
             return Err(format!("it is named `{name}`; name it as its file"));
         }
         let known = "raft, replica, node, raft-node, group, partition, member, pbft, council, sense, server";
-        if known.split(", ").all(|it| it != machine) {
-            return Err(format!("`{machine}` is no machine; write one of {known}"));
+        let is_unknown = |name: &&str| known.split(", ").all(|it| it != *name);
+        if let Some(unknown) = machine.split_whitespace().find(is_unknown) {
+            return Err(format!("`{unknown}` is no machine; write one of {known}"));
         }
         let files = files_of(diff)?;
         Ok(Self { name, machine, oracle, files })

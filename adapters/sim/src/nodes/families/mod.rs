@@ -1,4 +1,4 @@
-//! The families of faults that a run draws only with their switch. The simulator of `Member` draws from the same definitions.
+//! The families of faults, which only some runs have. The simulator of `Member` draws from the same definitions.
 //!
 //! A run has its usual faults under the drawn [`Conditions`], and must heal. Then each family has an episode, and the run must heal again
 //! after each. Without a family, nothing here draws a random number.
@@ -7,9 +7,11 @@ mod clocks;
 mod disks;
 mod links;
 mod processors;
+mod releases;
 mod sizes;
 
 pub(super) use links::Ports;
+pub(super) use sizes::LOW_LIMIT;
 
 use super::Kind;
 use super::deployment::Deployment;
@@ -24,8 +26,8 @@ const LONGEST_QUIET: u64 = 500;
 impl Kind {
     const fn meets_family(self, family: Family) -> bool {
         match family {
-            // The runs of an application have two releases, and a lifetime holds the rules back.
-            Family::Releases => false,
+            // A cluster with the first rules could not create its groups, and a council shows its rules only to a signed request.
+            Family::Releases => matches!(self, Self::Raft | Self::Hybrid),
             Family::Changes => !matches!(self, Self::Council),
             _ => true,
         }
@@ -66,6 +68,7 @@ impl Deployment {
     /// The episodes of all families that need no wrong clock. The first group must have healed.
     pub(super) fn meet_families(&mut self) -> Verdict {
         if self.has(Family::Limits) {
+            self.pass_limit_of_state()?;
             self.reach_limit()?;
         }
         if self.has(Family::SlowLinks) {

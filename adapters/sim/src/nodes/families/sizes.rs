@@ -1,4 +1,4 @@
-//! Texts that make the state large, and the family `limits`: the data reach their limit, and a merge goes beyond it.
+//! Texts that make the state large, and the family `limits`: the state and the data reach their limits, and a merge goes beyond it.
 
 use crate::nodes::Kind;
 use crate::nodes::deployment::Deployment;
@@ -6,7 +6,8 @@ use crate::nodes::files::GROUP;
 use crate::nodes::notes::signed;
 use crate::nodes::signers::Purpose;
 use crate::nodes::state::AnyCommand;
-use crate::swarm::oracle::{Verdict, ensure};
+use crate::swarm::oracle::{Verdict, Violation, ensure};
+use quorate::__private::sandbox::Family;
 use quorate::client::broadcast;
 use quorate::data::{Command, Text};
 use quorate::lease::Name;
@@ -17,9 +18,16 @@ use quorate_host::service::either::Extended::Second;
 const BATCH: u64 = 16;
 const MOST_BATCHES: u64 = 96;
 
+/// The limit of the state in such a run. The data of [`Deployment::reach_limit`] fit it.
+pub(in crate::nodes) const LOW_LIMIT: usize = 160 << 10;
+
+fn name_of_text(nth: u64) -> Name {
+    Name::new(&format!("text {nth}")).expect("a short name")
+}
+
 /// The command that writes a text of the greatest length.
 fn long_text(nth: u64) -> AnyCommand {
-    let name = Name::new(&format!("text {nth}")).expect("a short name");
+    let name = name_of_text(nth);
     let text = Text::new(&format!("{nth:0TEXT$}")).expect("it just fits");
     Second(Command::Write { name, text })
 }
@@ -67,6 +75,49 @@ impl Deployment {
         let response = self.submit(GROUP, &command)?;
         self.world.log(|| format!("a limit of {bytes} bytes is answered with {response:?}"));
         Ok(())
+    }
+
+    /// A council has no such limit, and a run with slow links needs a larger state.
+    pub(in crate::nodes) fn has_low_limit(&self) -> bool {
+        self.has(Family::Limits)
+            && !self.has(Family::SlowLinks)
+            && self.settings.kind != Kind::Council
+    }
+
+    /// N13. The group gets long texts until it refuses one, and then all are deleted. Meanwhile a node may be down, which then needs a snapshot.
+    pub(super) fn pass_limit_of_state(&mut self) -> Verdict {
+        if !self.has_low_limit() || self.normal_exception().is_some() {
+            return Ok(());
+        }
+        self.fall_quiet()?;
+        let spare = self.spare_node()?;
+        spare.into_iter().for_each(|at| self.stop(at, true));
+        let mut texts = 0;
+        while !self.is_refused_for_size(&long_text(texts))? {
+            texts += 1;
+            ensure(texts as usize * TEXT < 2 * LOW_LIMIT, "N13", || {
+                format!("the group has taken {texts} long texts, which is twice its limit")
+            })?;
+        }
+        self.world.log(|| format!("the state is above its limit after {texts} texts"));
+        self.end_episode()?;
+        self.fall_quiet()?;
+        for nth in 0..texts {
+            let delete = Second(Command::Delete { name: name_of_text(nth) });
+            ensure(!self.is_refused_for_size(&delete)?, "N13", || {
+                "the group refuses a deletion".to_owned()
+            })?;
+        }
+        let until = self.world.now + self.settings.patience();
+        while self.is_refused_for_size(&long_text(0))? {
+            ensure(self.world.now < until, "N13", || "the state stays too large".to_owned())?;
+            self.sleep(self.settings.election)?;
+        }
+        self.end_episode()
+    }
+
+    fn is_refused_for_size(&mut self, command: &AnyCommand) -> Result<bool, Violation> {
+        Ok(self.submit(GROUP, command)?.is_err_and(|it| it.contains("larger than its limit")))
     }
 
     /// The group fills its data up to a low limit, while a node without a quorum may take a change. The merge must bring that change.

@@ -297,19 +297,7 @@ impl Deployment {
     pub(super) fn await_rules(&mut self, group: GroupId, least: u8) -> Verdict {
         let until = self.world.now + self.settings.patience();
         loop {
-            let mut said = Vec::<u8>::new();
-            for at in self.members() {
-                let reply =
-                    self.call((at, group), &[Request { number: FIGURES, ask: Ask::Status }])?;
-                if let Some(ReplyBody::Busy(text)) =
-                    reply.map(|it| it.body).filter(|_| !self.nodes[at].lies)
-                {
-                    said.extend(
-                        text.lines().find_map(|it| it.strip_prefix("rules ")?.parse::<u8>().ok()),
-                    );
-                }
-            }
-            if said.into_iter().min() >= Some(least) {
+            if self.rules_said_by(&self.members(), group)?.into_iter().min() >= Some(least) {
                 return Ok(());
             }
             ensure(self.world.now < until, "N6", || {
@@ -317,5 +305,25 @@ impl Deployment {
             })?;
             self.sleep(self.settings.pace())?;
         }
+    }
+
+    /// The rules numbers that the correct ones of these nodes report.
+    pub(in crate::nodes) fn rules_said_by(
+        &mut self,
+        places: &[usize],
+        group: GroupId,
+    ) -> Result<Vec<u8>, Violation> {
+        let mut said = Vec::new();
+        for &at in places {
+            let reply = self.call((at, group), &[Request { number: FIGURES, ask: Ask::Status }])?;
+            if let Some(ReplyBody::Busy(text)) =
+                reply.map(|it| it.body).filter(|_| !self.nodes[at].lies)
+            {
+                said.extend(
+                    text.lines().find_map(|it| it.strip_prefix("rules ")?.parse::<u8>().ok()),
+                );
+            }
+        }
+        Ok(said)
     }
 }
