@@ -1,13 +1,13 @@
 //! A group with all three modes within the limits of a board. CI also runs this without the feature `alloc`.
 
-use quorate::__private::sandbox::{CLIENTS, Disk, Sandbox, SandboxKeys, TestKeys};
-use quorate::data::{Command, Data, Response};
+use quorate::__private::sandbox::{CLIENTS, Disk, Note, Sandbox, SandboxKeys, TestKeys};
+use quorate::data::{Command, Data, Response, Text};
 use quorate::id::NodeId;
 use quorate::lease::Name;
 use quorate::limits::{BOARD, Limits};
-use quorate::member::client::{Outcome, Request};
-use quorate::member::{Hybrid, Keys, Member, Merging};
-use quorate::{rules::RulesNumber, time::Span};
+use quorate::member::client::{Outcome, Refusal, Request};
+use quorate::member::{Hybrid, Keys, Member, Merging, Output};
+use quorate::{Event, rules::RulesNumber, time::Span};
 
 type Full = Merging<Hybrid<Data, TestKeys>>;
 type Group = Sandbox<Full>;
@@ -106,6 +106,30 @@ fn a_node_joins_and_restarts() {
     });
 }
 
+#[test]
+fn a_group_says_that_its_state_is_too_large_and_lets_it_shrink() {
+    on_a_large_stack(|| {
+        let config = Group::config(4).with_limits(Limits { members: 5, snapshot: 640, ..BOARD });
+        let group = &mut Group::new(&config, Data::with_rules(RulesNumber::NEWEST), 1).unwrap();
+        let name = |nth: u8| Name::new(&nth.to_string()).unwrap();
+        let text = Text::new(&"x".repeat(40)).unwrap();
+        let write = |nth| Request::Normal(Command::Write { name: name(nth), text: text.clone() });
+        let done = Ok(Outcome::Done(Response::Done));
+        assert_eq!(group.ask(0, &write(0)), done);
+        group.notes = Some(Vec::new());
+        let taken = (1..12).find(|nth| group.ask(0, &write(*nth)) != done).unwrap();
+        let is_report = |it: &Note<_>| {
+            matches!(it, Note::Output(Output::Event(Event::StateTooLarge { limit: 640 })))
+        };
+        assert!(group.notes.take().unwrap().iter().any(|it| is_report(&it.1)));
+        assert_eq!(group.ask(0, &write(taken)), Ok(Outcome::Refused(Refusal::StateTooLarge)));
+        for nth in 0..taken {
+            assert_eq!(group.ask(0, &Request::Normal(Command::Delete { name: name(nth) })), done);
+        }
+        assert_eq!(group.ask(0, &write(taken)), done);
+    });
+}
+
 #[cfg(not(feature = "alloc"))]
 mod without_an_allocator {
     use super::*;
@@ -172,7 +196,7 @@ mod without_an_allocator {
         for side in 1..=4 {
             ask_only(group, side);
             taken.extend((0..40).map(|nth| name(side, nth)).filter(|&name| {
-                let write = Command::Write { name, text: quorate::data::Text::new("x").unwrap() };
+                let write = Command::Write { name, text: Text::new("x").unwrap() };
                 group.ask(1, &Request::Anyway(write)) == Ok(Outcome::Unmerged(Response::Done))
             }));
         }
@@ -256,7 +280,7 @@ mod without_an_allocator {
         on_a_large_stack(|| {
             let write = |side: u64, nth: u64| {
                 let name = Name::new(&format!("{side}{nth:030}")).unwrap();
-                Command::Write { name, text: quorate::data::Text::new("x").unwrap() }
+                Command::Write { name, text: Text::new("x").unwrap() }
             };
             let limits = Limits { members: 5, snapshot: 2_400, ..BOARD };
             let state = Data::with_rules(RulesNumber::NEWEST);

@@ -58,11 +58,11 @@ impl Deployment {
         })
     }
 
-    /// Sends a command to a council, and waits until its client is idle again.
+    /// Sends a signed command, and waits until its client is idle again.
     fn sign_and_wait(&mut self, command: AnyCommand) -> Verdict {
         let until = self.world.now + self.settings.patience();
         self.wait(until, &|it| it.signers.is_idle(0))?;
-        let request = (broadcast::Kind::Command, signed(Kind::Council, command));
+        let request = (broadcast::Kind::Command, signed(self.settings.kind, command));
         self.ask_signed((0, Purpose::Filler), GROUP, request)?;
         self.wait(until, &|it| it.signers.is_idle(0)).map(drop)
     }
@@ -100,6 +100,12 @@ impl Deployment {
             })?;
         }
         self.world.log(|| format!("the state is above its limit after {texts} texts"));
+        if self.settings.kind.is_hybrid() {
+            self.sign_and_wait(long_text(texts))?;
+            ensure(self.read_text(&format!("text {texts}"))?.is_empty(), "N13", || {
+                "the group takes a long critical command above its limit".to_owned()
+            })?;
+        }
         self.end_episode()?;
         self.fall_quiet()?;
         for nth in 0..texts {
