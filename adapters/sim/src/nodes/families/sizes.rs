@@ -21,6 +21,9 @@ const MOST_BATCHES: u64 = 96;
 /// The limit of the state in such a run. The data of [`Deployment::reach_limit`] fit it.
 pub(in crate::nodes) const LOW_LIMIT: usize = 160 << 10;
 
+/// Each takes two entries, and a log has 256.
+const IDLE_DELETIONS: u64 = 130;
+
 fn name_of_text(nth: u64) -> Name {
     Name::new(&format!("text {nth}")).expect("a short name")
 }
@@ -108,18 +111,23 @@ impl Deployment {
         }
         self.end_episode()?;
         self.fall_quiet()?;
-        for nth in 0..texts {
-            let delete = Second(Command::Delete { name: name_of_text(nth) });
-            ensure(!self.is_refused_for_size(&delete)?, "N13", || {
-                "the group refuses a deletion".to_owned()
-            })?;
+        // The first deletions find nothing. They are more than the log holds, so it must be compacted above the limit.
+        for nth in (0..texts + IDLE_DELETIONS).rev() {
+            self.insist_on_room(&Second(Command::Delete { name: name_of_text(nth) }))?;
         }
-        let until = self.world.now + self.settings.patience();
-        while self.is_refused_for_size(&long_text(0))? {
-            ensure(self.world.now < until, "N13", || "the state stays too large".to_owned())?;
-            self.sleep(self.settings.election)?;
-        }
+        self.insist_on_room(&long_text(0))?;
         self.end_episode()
+    }
+
+    fn insist_on_room(&mut self, command: &AnyCommand) -> Verdict {
+        let until = self.world.now + self.settings.patience();
+        while self.is_refused_for_size(command)? {
+            ensure(self.world.now < until, "N13", || {
+                format!("the group refuses {:.60} for good", format!("{command:?}"))
+            })?;
+            self.sleep(self.settings.pace())?;
+        }
+        Ok(())
     }
 
     fn is_refused_for_size(&mut self, command: &AnyCommand) -> Result<bool, Violation> {
