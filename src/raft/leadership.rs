@@ -267,9 +267,11 @@ impl Leadership {
         self.peers.get(slot.position()).is_some_and(is_near)
     }
 
-    /// Whether one of these members is receiving a snapshot and was heard within `timeout`.
-    pub(super) fn is_sending(&self, to: Members, now: Instant, timeout: Span) -> bool {
-        let is_sent = |peer: &Progress| peer.sending.is_some() && now.since(peer.heard) < timeout;
+    /// Whether one of these members has received at least so many bytes of a snapshot, and was heard within `timeout`.
+    pub(super) fn is_sending(&self, to: Members, least: u32, now: Instant, timeout: Span) -> bool {
+        let is_sent = |peer: &Progress| {
+            peer.sending.is_some_and(|it| it.offset() >= least) && now.since(peer.heard) < timeout
+        };
         to.iter().any(|slot| self.peers.get(slot.position()).is_some_and(is_sent))
     }
 

@@ -60,6 +60,10 @@ impl Sending {
         Self { digest: snapshot.digest, received, waiting: true }
     }
 
+    pub(super) const fn offset(self) -> u32 {
+        self.received
+    }
+
     pub(super) const fn resend(&mut self) {
         self.waiting = false;
     }
@@ -82,8 +86,13 @@ impl Raft {
     /// Whether a snapshot is being sent to a follower that still replies.
     #[must_use]
     pub fn is_sending(&self) -> bool {
+        self.has_sent(0)
+    }
+
+    /// Whether such a follower has received at least so many bytes of it.
+    pub(crate) fn has_sent(&self, least: u32) -> bool {
         let Role::Leader(leading) = &self.role else { return false };
-        leading.is_sending(self.log_receivers(), self.now, self.config.election_timeout)
+        leading.is_sending(self.log_receivers(), least, self.now, self.config.election_timeout)
     }
 
     /// The snapshot that this member is being sent.

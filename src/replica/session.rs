@@ -130,6 +130,7 @@ impl<R: Codec> Sessions<R> {
             let _ =
                 all.table.insert(*client, Session { sequence: *sequence, response, used: *used });
         }
+        all.allowance.since = self.allowance.since;
         all
     }
 
@@ -152,6 +153,7 @@ impl<R: Codec> Sessions<R> {
                 state.apply(at, command);
             }
             Body::Request(Request::Open { client }) => {
+                self.drop_left_out(*client, at.entry.term.epoch(), kept);
                 return self.open(*client, at.entry.index, most);
             }
             Body::Request(Request::Command { client, sequence, command }) => {
@@ -174,22 +176,36 @@ impl<R: Codec> Sessions<R> {
         None
     }
 
-    /// Leaves older responses than that of this entry out of snapshots, until half of their [allowance](super::responses) is free.
+    /// Leaves the oldest responses out of snapshots, until half of their [allowance](super::responses) is free.
     /// Programs with rules 7 store all, and so do those of a hybrid group without a number.
     #[cold]
     fn leave_responses_out(&mut self, rules: Option<RulesNumber>, has_liars: bool, at: Index) {
         if !rules.map_or(!has_liars, |it| it >= RulesNumber::EIGHTH) {
             return;
         }
-        let mut age = at.number();
+        let end = at.next().number();
+        let mut age = end;
         while age > 0 && !self.allowance.is_half_free() {
             age /= 2;
-            let since = Index::new(at.number().saturating_sub(age));
+            let since = Index::new(end.saturating_sub(age));
             for session in self.table.values().filter(|it| it.used < since) {
                 self.allowance.remove(session);
             }
             self.allowance.since = self.allowance.since.max(since);
         }
+    }
+
+    /// A session that is opened again becomes the youngest. A response that snapshots leave out must not return into them, because other
+    /// members may lack it.
+    fn drop_left_out(&mut self, client: ClientId, epoch: u32, kept: &mut Option<Evicted<R>>) {
+        let since = self.allowance.since;
+        let Some(session) = self.table.get_mut(&client).filter(|it| it.used < since) else {
+            return;
+        };
+        if client_behind(client).is_some() {
+            session.pass_response(client, epoch, kept);
+        }
+        session.response = None;
     }
 
     /// Opens a session, or keeps the open one. If there are `most` sessions already, it evicts one, and
@@ -201,8 +217,6 @@ impl<R: Codec> Sessions<R> {
         most: usize,
     ) -> Option<(ClientId, Session<R>)> {
         if let Some(session) = self.table.get_mut(&client) {
-            // The response must not return into snapshots, because other members may lack it.
-            session.response.take_if(|_| session.used < self.allowance.since);
             session.used = at;
             return None;
         }

@@ -182,8 +182,9 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
+    /// A follower with an older program takes no byte of a snapshot above the limit, so its transfer would never end.
     fn may_replace_snapshot(&self) -> bool {
-        self.may_take_snapshot() && !self.raft.is_sending()
+        self.may_take_snapshot() && !self.raft.has_sent(1)
     }
 
     fn count_bytes<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
@@ -193,7 +194,6 @@ impl<S: StateMachine> Replica<S> {
         if self.size.level != before || self.size.is_reported != self.is_too_large() {
             self.report_size(size, out);
         }
-        // A follower with an older program takes no snapshot above the limit.
         let stored = self.raft.snapshot().filter(|it| it.size as usize > self.state_limit());
         if stored.is_some() && !self.is_too_large() && self.may_replace_snapshot() {
             self.begin_snapshot(out);

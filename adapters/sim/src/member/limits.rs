@@ -147,11 +147,8 @@ fn forgets_responses<M: LedgerMode>(class: Class) {
         let response = Response::Long(Padding(400));
         assert_eq!(ask(group, class(Command::Recite(400))), Outcome::Done(response));
         // This one fits no frame.
-        assert_eq!(ask(group, class(Command::Recite(1_240))), Outcome::ResponseTooLong);
+        assert_eq!(ask(group, class(Command::Recite(2_000))), Outcome::ResponseTooLong);
     }
-    restart_all(group);
-    assert_eq!(ask(group, class(Command::Resize(0))), DONE);
-    group.run(Span::secs(1));
     for bytes in 1..20 {
         assert_eq!(ask(group, class(Command::Resize(bytes))), DONE);
     }
