@@ -65,16 +65,14 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         faulty.saturating_add(self.operator.dead_newcomers).saturating_add(more) <= tolerated
     }
 
-    /// A hybrid group answers a removal before the next opening gives it effect. Until then the removed node counts for its quorum.
+    /// A hybrid group answers a change before the next opening gives it effect. Until then the former members must have a quorum.
     /// [`Family::Changes`] takes the answer at its word.
     fn keeps_quorum_of_voters(&self, more: usize) -> bool {
         let correct = self.group.hosts.iter().filter(|it| !self.watch.faulty.contains(&it.node));
         let newest =
             correct.filter_map(|it| it.member.as_ref()).max_by_key(|it| it.applied().entry);
         let voters = newest.map_or_else(BTreeSet::new, |it| it.voters().collect());
-        !Self::is_hybrid()
-            || voters.is_subset(&self.operator.members)
-            || self.has_quorum(&voters, more)
+        !Self::is_hybrid() || voters.is_empty() || self.has_quorum(&voters, more)
     }
 
     /// Whether a quorum keeps its disks if this node is lost, also after each change that is planned.
