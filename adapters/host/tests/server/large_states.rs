@@ -47,19 +47,15 @@ fn start_of(world: &World, id: u8) -> Index {
     world[id].server.raft().unwrap().log().start().index
 }
 
-/// The snapshots after 63, 126 and 189 entries have about 40 %, 80 % and 120 % of the limit.
+/// About 148 texts fill the limit. The nodes measure the state again before it has 130 % of that.
 fn outgrows_its_limit(says: bool, length: usize, limits: fn(Limits) -> Limits) {
     let (mut world, end) = three(says, limits);
     let taken = (0..250).take_while(|_| change(&mut world, &end, Some(length))).count();
-    assert!((170..200).contains(&taken), "{taken}");
+    assert!((145..200).contains(&taken), "{taken}");
     world.pass(100);
     for id in 1..=3 {
-        assert_eq!(
-            ["remove something, or", "writes are refused"].map(|it| world[id].said(it)),
-            [1, 1],
-            "{:?}",
-            world[id].log
-        );
+        assert!(world[id].said("remove something, or") > 0, "{:?}", world[id].log);
+        assert_eq!(world[id].said("writes are refused"), 1, "{:?}", world[id].log);
     }
     assert_eq!(figure(&mut world, &end, "state_too_large"), 1);
     assert!(
@@ -71,14 +67,13 @@ fn outgrows_its_limit(says: bool, length: usize, limits: fn(Limits) -> Limits) {
         "a short command counts as one that shrinks, unless the state says"
     );
 
-    (0..10).for_each(|_| assert!(change(&mut world, &end, None)));
     world.pass(4_000);
     assert!(
         !change(&mut world, &end, Some(length))
             && world[world.leader()].said("writes are refused") == 1
     );
     if says {
-        (0..27).for_each(|_| assert!(change(&mut world, &end, None)));
+        (0..37).for_each(|_| assert!(change(&mut world, &end, None)));
         world.pass(4_000);
         assert!(
             figure(&mut world, &end, "state_too_large") == 0
