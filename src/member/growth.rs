@@ -9,7 +9,7 @@ use super::encoded::Encoded;
 use super::frames::Checksum;
 use super::mode::Context;
 use super::requests::{Ask, Caller, Reply, Unfit};
-use super::{State, Stop};
+use super::{Mode, State, Stop};
 use crate::codec::Count;
 use crate::id::{ClientId, EntryId, Term};
 use crate::replica::{Outcome, Replica};
@@ -116,19 +116,22 @@ impl Context<'_> {
 
     /// Answers a normal request that the log must not get now. Returns whether it has.
     #[inline]
-    pub(super) fn refuses_for_size<S: State>(
+    pub(super) fn refuses_for_size(
         &mut self,
-        replica: &Replica<Encoded<S>>,
+        mode: &impl Mode,
         (from, ask): (Caller, Ask),
         bytes: &[u8],
     ) -> bool {
-        if !replica.raft().leads() {
+        let replica = mode.replica();
+        let leads = replica.raft().leads();
+        // Between two epochs a member holds requests, and may submit them as the next leader.
+        if !leads && mode.room() > 0 {
             return false;
         }
         let each = self.own.config.longest_command().saturating_add(AROUND_COMMAND);
         let (client, sequence) = match ask {
             Ask::Open(..) | Ask::Command(..)
-                if replica.may_overflow_unseen(self.waiting.held_count(), each) =>
+                if leads && replica.may_overflow_unseen(self.waiting.held_count(), each) =>
             {
                 self.reply(from, Reply::Busy);
                 return true;
@@ -142,7 +145,9 @@ impl Context<'_> {
             self.respond(from, response.clone());
             return true;
         }
-        match self.room_for(replica, (client, replica.raft().term()), bytes) {
+        let term = replica.raft().term();
+        let term = if term.is_certified() { term.next().unwrap_or(term) } else { term };
+        match self.room_for(replica, (client, term), bytes) {
             Room::Enough => return false,
             Room::Unknown => self.reply(from, Reply::Busy),
             // The client sends its command with the next attempt.

@@ -195,8 +195,7 @@ fn serve(
         (Ask::Unmerged(_), Some(it @ (Admission::First | Admission::Repeated)), ..) => {
             mode.take_unmerged(from, bytes, it == Admission::Repeated, cx);
         }
-        (_, Some(Admission::First), ..)
-            if cx.refuses_for_size(mode.replica(), (from, ask), bytes) => {}
+        (_, Some(Admission::First), ..) if cx.refuses_for_size(mode, (from, ask), bytes) => {}
         (Ask::Open(_, client), Some(Admission::First), ..) => {
             cx.hold(from, Request::Open { client });
         }
