@@ -252,7 +252,7 @@ impl<M: Mode> Member<M> {
         self.mode.replica().state().edition().version
     }
 
-    /// The bytes above which the state is too large, as of that entry. See [`Config::with_state_limit`].
+    /// The limit of the state in bytes, as of that entry. On a board its last eighth may be a reserve. See [`Config::with_state_limit`].
     pub fn state_limit(&self) -> usize {
         self.mode.replica().state_limit()
     }

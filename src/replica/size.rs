@@ -106,7 +106,7 @@ impl<S: StateMachine> Replica<S> {
         self.size.reserved.map_or(self.raft.config().limits.snapshot, |it| it.get() as usize)
     }
 
-    /// The bytes above which the state is [too large](Self::is_too_large).
+    /// The limit of the state in bytes. Without an allocator, a [reserve](Self::with_reserve) may take its last eighth.
     #[must_use]
     pub fn state_limit(&self) -> usize {
         self.configured_limit().max(self.state.raised_limit() as usize)
