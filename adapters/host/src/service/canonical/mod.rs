@@ -25,7 +25,7 @@ impl<T: Serialize + DeserializeOwned> Serialize for Canonical<T> {
     }
 }
 
-/// As [`Canonical`], for a borrowed value.
+/// As `Canonical`, for a borrowed value.
 #[inline]
 pub fn canonical<T: Serialize + DeserializeOwned>(value: &T) -> impl Serialize {
     Part(value, if trial::may_sort(value) { Plan::SortAll } else { Plan::SortCollections })
