@@ -10,8 +10,10 @@ use super::frames::Checksum;
 use super::mode::Context;
 use super::requests::{Ask, Caller, Reply, Unfit};
 use super::{Mode, State, Stop};
+use crate::bounded::List;
 use crate::codec::Count;
 use crate::id::{ClientId, EntryId, Term};
+use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
 use crate::replica::{Outcome, Replica};
 use crate::state_machine::Position;
 use crate::time::{Instant, Span};
@@ -23,11 +25,14 @@ const PAUSE: Span = Span::millis(20);
 /// A command that is under way is assumed to grow the state by the longest command and so many bytes.
 const AROUND_COMMAND: usize = 32;
 
+/// The encoding of a state before a trial. The stack of a board has no room for it.
+type Saved = List<u8, { if IS_INLINE { 0 } else { LONGEST_SNAPSHOT } }>;
+
 /// What the trials of a member have left.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Trials {
     next_at: Instant,
-    /// Whether a trial has changed the state itself, because its clone shares memory with it.
+    /// Whether a trial has changed the state itself, because its clone shares memory with it, and could not take that back.
     has_spoiled_state: bool,
 }
 
@@ -101,8 +106,15 @@ impl Context<'_> {
         let state = &replica.state().inner;
         let before = size_of_state(state);
         let checksum = checksum_of(state);
+        let mut saved = Saved::new();
+        let is_saved = state.snapshot(&mut saved).is_ok();
         let mut clone = state.clone();
         clone.apply_for(client, at, command);
+        let after = size_of_state(&clone);
+        // The way by which the command has reached the state also takes it back.
+        if is_saved && checksum_of(state) != checksum && clone.restore(&saved).is_ok() {
+            clone.set_group_version(replica.state().edition().version);
+        }
         let mebibytes = if before == usize::MAX { replica.state_limit() } else { before } >> 20;
         self.waiting.trials = Trials {
             next_at: self.now.mono.after(PAUSE.times(mebibytes as u64)),
@@ -111,7 +123,7 @@ impl Context<'_> {
         if self.waiting.trials.has_spoiled_state {
             return Ordering::Greater;
         }
-        size_of_state(&clone).cmp(&before)
+        after.cmp(&before)
     }
 
     /// Answers a normal request that the log must not get now. Returns whether it has.

@@ -11,6 +11,7 @@ mod merging;
 mod outcomes;
 mod raft;
 mod settings;
+mod shared_memory;
 mod shop;
 mod upgrades;
 mod wan;
