@@ -74,6 +74,8 @@ impl<S: StateMachine> Council<S> {
             entry: EntryId::new(term, at.entry.index.next()),
             stamp: stamp.max(at.stamp.plus(1)),
         };
+        let before = self.at.stamp;
+        let mut known_since = now.mono;
         if !value.is_null() {
             let Some(batch) = self.payloads.get(value.digest) else {
                 if self.payload_requested < index {
@@ -82,6 +84,9 @@ impl<S: StateMachine> Council<S> {
                 }
                 return false;
             };
+            if !S::IGNORES_TIME {
+                known_since = self.known_since(now.mono, batch);
+            }
             for (request, nth) in batch.iter().zip(0_u64..) {
                 let Request { client, sequence, ref work } = *request;
                 if !self.answers.is_new(client, sequence) {
@@ -114,6 +119,15 @@ impl<S: StateMachine> Council<S> {
         }
         if self.clock.observe(now, self.at.stamp).is_err() {
             self.clock.raise(self.at.stamp); // The stamp is committed, so it counts.
+        }
+        if !S::IGNORES_TIME && self.at.stamp > before {
+            let age = now.mono.since(known_since);
+            self.time.steady.clamp(
+                Now { wall: None, ..now },
+                value.stamp.max(before),
+                self.at.stamp,
+                age,
+            );
         }
         self.finish_requests(now, value, out);
         true

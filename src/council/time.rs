@@ -1,0 +1,215 @@
+//! How PBFT keeps the rule of the [steady clock](crate::steady).
+//!
+//! - A member proposes or prepares only timestamps within its [`Reach`].
+//! - Executing a position clamps the clock.
+//! - A member leaves the view of a primary whose timestamps make leases longer.
+//!
+//! Programs up to version 0.1.2 check timestamps against their wall clocks (`pbft/stamps.rs`). So the rule applies with rules 8, or once all
+//! members have sent a word. A word travels as a [`Status`] of the highest view, which no member reaches. An older program takes it for the
+//! status of a member that lacks nothing.
+//!
+//! If the state [ignores time](StateMachine::IGNORES_TIME), there are no words. From rules 7 on, the primary then only counts timestamps up.
+
+use super::{Council, Output, Request};
+use crate::hlc::Stamp;
+use crate::id::{EntryId, Index, Members, Slot, Term, View};
+use crate::machine::Outbox;
+use crate::pbft::{self, MOST_STAMPS, Message, Reach, Status};
+use crate::rules::RulesNumber;
+use crate::state_machine::StateMachine;
+use crate::steady::{self, Listener, SteadyClock, Word, Words};
+use crate::time::{Instant, Now, Span, Wall};
+
+const VIEW_OF_WORDS: View = View::new(u64::MAX);
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Time {
+    pub(super) steady: SteadyClock,
+    words: Words,
+    /// Whether the host has said that all members have the rule.
+    is_chosen: bool,
+}
+
+impl Time {
+    #[inline(always)]
+    pub(super) const fn new(max_offset: Span, last: Stamp) -> Self {
+        let steady = SteadyClock::new(max_offset, last).among_liars();
+        Self { steady, words: Words::new(), is_chosen: false }
+    }
+}
+
+/// All members execute the same positions, so one term stands for all.
+const fn log_ending_at(executed: Index) -> EntryId {
+    EntryId::new(Term::new(1), executed)
+}
+
+const fn status_of(word: Word) -> Status {
+    Status {
+        view: VIEW_OF_WORDS,
+        is_active: word.is_question,
+        changes: Members::NONE,
+        stable: Index::new(word.time.as_micros()),
+        committed: word.last.index,
+        prepared: word.last.index,
+    }
+}
+
+impl<S: StateMachine> Council<S> {
+    /// The same member, whose timestamps depend on no wall clock: no step of those clocks ends a lease early or stops the group. A state with a
+    /// [rules number](StateMachine::rules_number) gets that by itself. For any other, call this for all members, once none has version 0.1.2
+    /// of this library or an earlier one.
+    ///
+    /// ```
+    /// # use quorate::{council::{Config, Council}, lease::Table, pbft::ConfigError};
+    /// fn member(config: Config, table: Table) -> Result<Council<Table>, ConfigError> {
+    ///     Ok(Council::new(config, table)?.with_steady_clock())
+    /// }
+    /// ```
+    #[must_use]
+    pub const fn with_steady_clock(mut self) -> Self {
+        self.time.is_chosen = true;
+        self
+    }
+
+    /// The group's time at present, as this member knows it. It is the wall clock while the wall clocks are right.
+    #[must_use]
+    pub fn time(&self, now: Now) -> Stamp {
+        self.stamping_time(now).wall.map_or(Stamp::ZERO, Stamp::at).max(self.at.stamp)
+    }
+
+    fn has_words(&self) -> bool {
+        !S::IGNORES_TIME && (self.time.is_chosen || self.machine.rules_number().is_some())
+    }
+
+    fn is_steady(&self) -> bool {
+        let config = self.pbft.config();
+        self.has_words()
+            && (self.time.is_chosen
+                || self.machine.rules_number() >= Some(RulesNumber::EIGHTH)
+                || config.members.minus(self.time.words.speakers()).without(config.me).is_empty())
+    }
+
+    /// Whether the primary takes no timestamp from a clock.
+    pub(super) fn counts_stamps_up(&self) -> bool {
+        S::IGNORES_TIME && self.machine.rules_number() >= Some(RulesNumber::SEVENTH)
+    }
+
+    /// The time by which timestamps are made and checked.
+    ///
+    /// Timestamps must rise, so a wall clock that is set back would stop the council. If the state ignores time, the clock therefore counts as at
+    /// most half of `max_offset` behind the last timestamp. Those of earlier views that were never committed do not count, because other
+    /// members do not know them.
+    pub(super) fn stamping_time(&self, now: Now) -> Now {
+        let now = Now { mono: self.now.max(now.mono), ..now };
+        let wall = if self.is_steady() {
+            Some(self.time.steady.stamping_time(now))
+        } else if S::IGNORES_TIME && (now.wall.is_some() || self.counts_stamps_up()) {
+            let last = self.pbft.stamped().max(self.at.stamp).time();
+            let least = last.before(self.pbft.config().max_offset.divided(2));
+            steady::wall_of(now).max(Some(least))
+        } else {
+            now.wall
+        };
+        Now { wall, ..now }
+    }
+
+    /// The timestamps that this member may approve, if the rule applies.
+    pub(super) fn reach(&self, now: Instant) -> Option<Reach> {
+        let steady = &self.time.steady;
+        self.is_steady().then(|| Reach {
+            clock: Stamp::at(steady.read(now)),
+            next: self.executed.next(),
+            pipelined: self.at.stamp.after(steady.slack()),
+        })
+    }
+
+    /// The lowest timestamp of the next proposal. Members reject one that a command of an earlier position has.
+    pub(super) fn lowest_stamp(&self) -> Stamp {
+        let not_executed = self.pbft.proposed().above(self.executed);
+        self.pbft
+            .stamped()
+            .max(self.at.stamp)
+            .plus(MOST_STAMPS.saturating_mul(not_executed))
+            .plus(1)
+    }
+
+    /// Whether a primary has a timestamp for a proposal. It waits for the answers to its question, because a time that is behind would make
+    /// leases longer. For the same reason it waits for the position before, if the timestamp could not be the present time otherwise.
+    pub(super) fn has_stamp(&self) -> bool {
+        let Some(reach) = self.reach(self.now) else { return true };
+        let steady = &self.time.steady;
+        let present = Stamp::at(steady.stamping_time(Now { mono: self.now, wall: None }));
+        !steady.questions.is_awaited()
+            && reach.allows(self.pbft.proposed().next(), present.max(self.lowest_stamp()))
+    }
+
+    /// Since when this member knows the requests of a batch that would be executed.
+    pub(super) fn known_since(&self, now: Instant, batch: &[Request<S::Command>]) -> Instant {
+        let new = batch.iter().filter(|it| self.answers.is_new(it.client, it.sequence));
+        new.map(|it| self.pool.since(it).unwrap_or(now)).max().unwrap_or(Instant::ORIGIN)
+    }
+
+    /// Keeps the word in this message. Returns whether it was one.
+    pub(super) fn hear_word(&mut self, now: Instant, from: Slot, message: &Message) -> bool {
+        let Message::Status(status @ Status { view: VIEW_OF_WORDS, .. }) = *message else {
+            return false;
+        };
+        let config = self.pbft.config();
+        if !S::IGNORES_TIME && config.members.without(config.me).contains(from) {
+            let last = log_ending_at(status.committed);
+            let time = Wall::from_micros(status.stable.number());
+            self.time.words.hear(
+                now,
+                from,
+                Word { last, time, wall: None, is_question: status.is_active },
+            );
+        }
+        true
+    }
+
+    /// Lets the clock follow the words, and sends this member's word if one is due. `now` has the wall clock itself.
+    pub(super) fn watch_time<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
+        if !self.has_words() || self.pbft.stopped().is_some() {
+            return;
+        }
+        let config = self.pbft.config();
+        let is_measuring = S::MEASURES_TIME && self.machine.due().is_some();
+        let own = Listener {
+            me: config.me,
+            members: config.members,
+            last: log_ending_at(self.executed),
+            is_idle: !is_measuring,
+            pause: config.resend,
+        };
+        let is_steady = self.is_steady();
+        let has_requests = self.pool.len() > 0;
+        let Time { steady, words, .. } = &mut self.time;
+        words.follow(now, steady, &own);
+        // An idle group is silent.
+        if is_steady && has_requests {
+            steady.questions.ask_while(now.mono, !steady.follows_wall(now));
+        }
+        if self.pbft.waits_for_clock() {
+            steady.questions.ask();
+        }
+        if self.pbft.leads() && has_requests && !steady.questions.is_awaited() {
+            words.fall_back(now.mono, steady, &own, self.pbft.stamped().max(self.at.stamp));
+        }
+        if words.is_time_withheld(now.mono, steady, is_steady && is_measuring) {
+            self.pbft.end_turn();
+        }
+        let to = own.members.without(own.me);
+        if let Some(word) = words.speak(now, steady, &own).filter(|_| !to.is_empty()) {
+            out.push(Output::Pbft(pbft::Output::Send {
+                to,
+                message: Message::Status(status_of(word)),
+            }));
+        }
+    }
+
+    /// When this member has a word to send.
+    pub(super) fn word_due(&self) -> Option<Instant> {
+        let due = self.time.words.deadline(&self.time.steady, self.pbft.config().resend);
+        due.filter(|_| self.has_words())
+    }
+}
