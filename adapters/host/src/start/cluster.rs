@@ -15,7 +15,6 @@ use crate::group::cluster::hints;
 use crate::group::cluster::known::{Known, Life};
 use crate::group::cluster::refounding::Refounding;
 use crate::group::cluster::rules::Raising;
-use crate::group::cluster::state::State;
 use crate::group::cluster::view::{Stored, View};
 use crate::logging::{Level, Line};
 use crate::service::Service;
@@ -24,7 +23,6 @@ use crate::storage::platform::{Os, Platform};
 use crate::storage::shared_log::{SharedLog, options};
 use crate::storage::store::{OpenError, in_log};
 use crate::wire::introduction::Run;
-use quorate::hlc;
 use quorate::id::{Incarnation, Members, NodeId, Slot};
 use quorate::limits::Limits;
 use quorate::membership::detector;
@@ -253,7 +251,6 @@ pub(super) fn recover<S: Service, D: Disk>(
         }
     }
     settings.steady_since = None;
-    check_clock(&node, now)?;
     let driver =
         Driver::new(node, settings, (view, life), Raising::new(slot, config.rules, is_server));
     Ok(Opened { driver, log, known, life, folder, asides: contents.asides })
@@ -292,15 +289,5 @@ fn node_config(me: NodeId, timeout: Span, incarnation: Incarnation) -> node::Con
         },
         // A third of the heartbeat interval.
         grain: timeout.divided(9),
-    }
-}
-
-/// Refuses a clock that is behind the newest entry of a log.
-fn check_clock<S: Service>(node: &Node<State<S>>, now: Now) -> Result<(), OpenError> {
-    let most = hlc::Config::default().max_offset;
-    let ahead = node.groups().filter_map(|group| node.group(group)?.clock().ahead_by(now));
-    match ahead.max().filter(|ahead| *ahead > most) {
-        Some(behind) => Err(OpenError::Clock { behind }),
-        None => Ok(()),
     }
 }
