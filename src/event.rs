@@ -79,8 +79,8 @@ pub enum Event {
         /// Why.
         why: Stopped,
     },
-    /// An entry's timestamp is too far ahead of this member's clock. The entry is not acknowledged until the
-    /// clock has caught up.
+    /// An entry's timestamp is too far ahead of this member's time. The entry is not acknowledged until that
+    /// time has caught up, or other members have vouched for the timestamp.
     StampTooEarly {
         /// The index of the entry.
         index: Index,

@@ -4,6 +4,9 @@
 //! Demirbas et al., *Logical Physical Clocks*, OPODIS 2014, section 6.2). A new timestamp is `max(wall-clock
 //! time, last timestamp + 1)`. A full counter carries into the milliseconds.
 //!
+//! A group takes its timestamps from a steady clock instead: see [`Replica::time`](crate::replica::Replica::time). What follows is about a
+//! [`Clock`] that is used by itself.
+//!
 //! **State:** the last timestamp, a durable bound, and, on a node without a wall clock, the latest time that
 //! it received from others.
 //!

@@ -95,7 +95,7 @@ impl Remains {
         )?;
         let (former, disks) =
             (folder.incarnation(), (folder, Overlay::of(&data.join("log"))?, options()));
-        let opened = recover((config, true), disks, (LIMITS, [0, 0]), (now, None), state)?;
+        let opened = recover((config, true), disks, (LIMITS, [0, 0]), now, state)?;
         let (mut driver, mut it) = (opened.driver, Self::default());
         let others = driver.view.others().into_iter();
         it.others

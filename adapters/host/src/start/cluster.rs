@@ -30,7 +30,7 @@ use quorate::limits::Limits;
 use quorate::membership::detector;
 use quorate::node::{self, Node};
 use quorate::raft::Raft;
-use quorate::time::{Now, Span, Wall};
+use quorate::time::{Now, Span};
 use std::fmt;
 
 /// The group in the identity of a folder with many groups. No single group has this number.
@@ -67,7 +67,7 @@ pub fn open<S: Service>(
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S>, OpenError> {
     refuse_tls(config)?;
-    open_in(&Os, (config, false), (now, None), state, |line| line.log())
+    open_in(&Os, (config, false), now, state, |line| line.log())
 }
 
 /// A host that opens the node itself would run it without its certificate.
@@ -77,12 +77,11 @@ fn refuse_tls(config: &Config) -> Result<(), OpenError> {
     config.identity.as_ref().map_or(Ok(()), |_| Err(OpenError::Groups(why.to_owned())))
 }
 
-/// Like [`open`], on any platform, and for a server or another host. `time` has the present time, and since when the wall clock
-/// was not set. `log` takes the lines for the operator.
+/// Like [`open`], on any platform, and for a server or another host. `log` takes the lines for the operator.
 pub(crate) fn open_in<S: Service, P: Platform>(
     platform: &P,
     (config, is_server): (&Config, bool),
-    time: (Now, Option<Wall>),
+    now: Now,
     state: impl Fn() -> S + Send + 'static,
     mut log: impl FnMut(Line),
 ) -> Result<Opened<S, P::Disk>, OpenError> {
@@ -102,7 +101,7 @@ pub(crate) fn open_in<S: Service, P: Platform>(
     let segment_bytes = platform.segment_bytes(options().segment_bytes);
     let disks = (folder, disk, Options { segment_bytes, salt: platform.random() });
     let chosen = (platform.limits(LIMITS), [platform.random(), platform.random()]);
-    let mut opened = recover((config, is_server), disks, chosen, time, state)?;
+    let mut opened = recover((config, is_server), disks, chosen, now, state)?;
     let (is_copy, name) = (platform.check_copy(data, config.accept_copy), data.display());
     if opened.known.refused.take_if(|_| config.accept_copy).is_some() {
         warn(&format!(
@@ -158,8 +157,7 @@ pub fn open_on<S: Service, D: Disk>(
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S, D>, OpenError> {
     refuse_tls(config)?;
-    let opened =
-        recover((config, false), disks, (LIMITS, [random(), random()]), (now, None), state)?;
+    let opened = recover((config, false), disks, (LIMITS, [random(), random()]), now, state)?;
     // The caller runs no trial.
     opened.known.refused.clone().map_or(Ok(opened), |why| Err(OpenError::Groups(why)))
 }
@@ -168,7 +166,7 @@ pub(super) fn recover<S: Service, D: Disk>(
     (config, is_server): (&Config, bool),
     (mut folder, disk, options): (Folder<D>, D, Options),
     (limits, [seed, run]): (Limits, [u64; 2]),
-    (now, steady_since): (Now, Option<Wall>),
+    now: Now,
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S, D>, OpenError> {
     let lost = |error: &dyn fmt::Display| OpenError::Groups(format!("{error}: {REMEDY}"));
@@ -222,7 +220,6 @@ pub(super) fn recover<S: Service, D: Disk>(
         seed,
         unused: config.unused.clone(),
         boot: contents.boot,
-        steady_since: steady_since.map(|it| (now, it)),
         has_jobs: is_server,
         state: Box::new(state),
     };
@@ -252,7 +249,6 @@ pub(super) fn recover<S: Service, D: Disk>(
             settings.open(&mut node, group, image)?;
         }
     }
-    settings.steady_since = None;
     check_clock(&node, now)?;
     let driver =
         Driver::new(node, settings, (view, life), Raising::new(slot, config.rules, is_server));

@@ -242,10 +242,7 @@ pub(crate) fn recover<S: Service<Command: Codec>>(
     let inner = GroupCore::new(group, generation, config.ids())
         .calling(names.0.clone())
         .restored(first.map(|it| it.snapshot).or_else(|| restored?.1.map(<[u8]>::to_vec)));
-    let mut driver = Driver::new(&config.node, Degradable { inner, alone }, book);
-    if seat.restored.is_some() {
-        driver.observer_mut().note_restored();
-    }
+    let driver = Driver::new(&config.node, Degradable { inner, alone }, book);
     let recovered = Recovered { config, names, driver, council, lifecycle, accepted };
     Ok(ServedMember::start(now, recovered, Some(own.clock.clone())))
 }

@@ -12,7 +12,6 @@ use crate::logging::{Level, Line};
 use crate::observer::recording::{Head, Recorder};
 use crate::service::{Service, rules};
 use crate::storage::backup::positions;
-use crate::storage::clock_file::{Boot, ClockWatch};
 use crate::storage::platform::{Os, Platform};
 use crate::storage::{files, group_file};
 use crate::wire::protocol::LogWrite;
@@ -76,18 +75,11 @@ fn open_to_run<S: Service>(
     (disks, accept_copy): (Disks<RealDisk>, bool),
     state: S,
     now: Now,
-    mut recorder: Option<&mut Recorder>,
+    recorder: Option<&mut Recorder>,
 ) -> Result<(Replica<S>, Store), OpenError> {
     let data = &config.node.data;
-    let (mut replica, store) = open_on(config, disks, state, now, recorder.as_deref_mut())?;
+    let (replica, store) = open_on(config, disks, state, now, recorder)?;
     positions::check(&replica, now, data)?;
-    let boot = Boot::of(&Os, now).filter(|_| S::MEASURES_TIME);
-    let mut clock = ClockWatch::open(&Os, data, boot, now);
-    clock.tell(now, &mut replica, recorder);
-    if let Some(reading) = clock.follow(now) {
-        let written = Os.open(data).and_then(|disk| reading.write(&disk));
-        written.map_err(|error| OpenError::Folder(error.into()))?;
-    }
     // A copy opens. The record of the group keeps its node from voting.
     origin::check(data, accept_copy);
     Ok((replica, store))

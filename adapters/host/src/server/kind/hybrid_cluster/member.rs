@@ -373,7 +373,6 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
         !self.raft().leads()
             && self.raft().deadline().is_some_and(|at| at <= now)
             && self.served.member.group().mode() == Mode::Open
-            && !self.served.member.group().is_time_in_doubt()
     }
 
     fn is_busy(&self) -> bool {
