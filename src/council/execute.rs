@@ -75,6 +75,7 @@ impl<S: StateMachine> Council<S> {
             stamp: stamp.max(at.stamp.plus(1)),
         };
         let before = self.at.stamp;
+        let was_measuring = self.is_measuring();
         let mut known_since = now.mono;
         if !value.is_null() {
             let Some(batch) = self.payloads.get(value.digest) else {
@@ -121,13 +122,14 @@ impl<S: StateMachine> Council<S> {
             self.clock.raise(self.at.stamp); // The stamp is committed, so it counts.
         }
         if !S::IGNORES_TIME && self.at.stamp > before {
+            let steady = &mut self.time.steady;
+            let unclamped = *steady;
             let age = now.mono.since(known_since);
-            self.time.steady.clamp(
-                Now { wall: None, ..now },
-                value.stamp.max(before),
-                self.at.stamp,
-                age,
-            );
+            // `now` has the time of the stamps in place of the wall clock.
+            steady.clamp(Now { wall: None, ..now }, value.stamp.max(before), self.at.stamp, age);
+            if !was_measuring {
+                steady.forgive_since(&unclamped);
+            }
         }
         self.finish_requests(now, value, out);
         true

@@ -4,8 +4,8 @@
 //! - Executing a position clamps the clock.
 //! - A member leaves the view of a primary whose timestamps make leases longer.
 //!
-//! Programs up to version 0.1.2 check timestamps against their wall clocks (`pbft/stamps.rs`). So the rule applies with rules 8, or once all
-//! members have sent a word. A word travels as a [`Status`] of the highest view, which no member reaches. An older program takes it for the
+//! Programs up to version 0.1.2 check timestamps against their wall clocks (`pbft/stamps.rs`). So the rule applies with rules 8, or once
+//! `n - f` members have sent a word. Until then a member believes its wall clock, as those programs do. A word travels as a [`Status`] of the highest view, which no member reaches. An older program takes it for the
 //! status of a member that lacks nothing.
 //!
 //! If the state [ignores time](StateMachine::IGNORES_TIME), there are no words. From rules 7 on, the primary then only counts timestamps up.
@@ -15,6 +15,7 @@ use crate::hlc::Stamp;
 use crate::id::{EntryId, Index, Members, Slot, Term, View};
 use crate::machine::Outbox;
 use crate::pbft::{self, MOST_STAMPS, Message, Reach, Status};
+use crate::quorum;
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::steady::{self, Listener, SteadyClock, Word, Words};
@@ -83,10 +84,16 @@ impl<S: StateMachine> Council<S> {
 
     fn is_steady(&self) -> bool {
         let config = self.pbft.config();
+        let speakers = || self.time.words.speakers().with(config.me);
         self.has_words()
             && (self.time.is_chosen
                 || self.machine.rules_number() >= Some(RulesNumber::EIGHTH)
-                || config.members.minus(self.time.words.speakers()).without(config.me).is_empty())
+                || speakers().len() >= quorum::correct(config.members.len()))
+    }
+
+    /// Whether the state measures how long something lasts.
+    pub(super) fn is_measuring(&self) -> bool {
+        S::MEASURES_TIME && self.machine.due().is_some()
     }
 
     /// Whether the primary takes no timestamp from a clock.
@@ -173,7 +180,7 @@ impl<S: StateMachine> Council<S> {
             return;
         }
         let config = self.pbft.config();
-        let is_measuring = S::MEASURES_TIME && self.machine.due().is_some();
+        let is_measuring = self.is_measuring();
         let own = Listener {
             me: config.me,
             members: config.members,
@@ -185,6 +192,10 @@ impl<S: StateMachine> Council<S> {
         let has_requests = self.pool.len() > 0;
         let Time { steady, words, .. } = &mut self.time;
         words.follow(now, steady, &own);
+        if !is_steady && !steady.questions.is_awaited() {
+            // Otherwise the time would fall behind that of the older programs when the rule begins to apply.
+            steady.rise(now.mono, steady.reach(now, true));
+        }
         // An idle group is silent.
         if is_steady && has_requests {
             steady.questions.ask_while(now.mono, !steady.follows_wall(now));

@@ -152,8 +152,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let sender = self.decided.sender(self.me());
         let is_opening = term == self.opening().term();
         let age = if is_opening { self.decrees.age_of_opening(now.mono) } else { Span::ZERO };
+        let before = *self.replica.steady_clock();
         self.replica.append_certified(now, sender, prev, (term, entries), age, out)?;
-        self.replica.steady_clock_mut().forgive_all();
+        self.replica.steady_clock_mut().forgive_since(&before);
         Ok(())
     }
 

@@ -222,6 +222,8 @@ pub struct Group<S: StateMachine, H> {
     decrees: Decrees,
     progress: Progress,
     words: Words,
+    /// Whether this member takes no request, so that the group can return to its wall clocks.
+    drains_log: bool,
     older: Older,
     schedule: Schedule,
     hash: PhantomData<fn() -> H>,
@@ -306,6 +308,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             decrees: Decrees::NONE,
             progress: Progress::UNWATCHED,
             words: Words::new(),
+            drains_log: false,
             older: Older::AT_START,
             schedule: Schedule::EMPTY,
             hash: PhantomData,

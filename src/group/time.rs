@@ -4,6 +4,8 @@
 //!   ends no lease early.
 //! - An opening takes its time from the members' reports, and not from the council's primary: `Charter::time`.
 //! - Normal entries and openings both clamp the clock.
+//! - If the members are far behind their wall clocks and measure nothing, the leader takes no request until they have risen. They can do
+//!   that only when their logs are applied.
 //! - A leader can make leases longer by timestamps that are behind. A member that loses time in this way wishes for another leader.
 //!
 //! A member asks the others for the time after a start, after an entry that it has refused or that has moved its clock, and while its
@@ -75,6 +77,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.replica.accept_stamps_until(self.words.vouched(now.mono, &own));
         let follows_wall = self.follow_wall_as_older_programs(now);
         let raft = self.replica.raft();
+        let leads = raft.leads();
         let gives_stamps = raft.leads_or_campaigns();
         let may_ask = !raft.is_quiesced() && !follows_wall;
         let is_measuring = self.replica.is_measuring();
@@ -87,6 +90,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         }
         let differs = !clock.follows_wall(now);
         clock.questions.ask_while(now.mono, differs && may_ask);
+        self.drains_log = !is_measuring && self.words.are_behind(now, clock, &own);
+        if self.drains_log && leads {
+            clock.questions.ask();
+        }
         let is_withheld = self.words.is_time_withheld(now.mono, clock, is_measuring);
         let word = self.words.speak(now, clock, &own);
 

@@ -97,6 +97,7 @@ pub(crate) mod sandbox;
 mod step;
 mod tickets;
 mod waiting;
+mod wall_clock;
 
 pub use client::Client;
 pub use config::{Config, ConfigError, Node, Start};
@@ -230,6 +231,12 @@ impl<M: Mode> Member<M> {
     /// The last entry that this member has applied.
     pub fn applied(&self) -> Position {
         self.mode.replica().applied()
+    }
+
+    /// The [group's time](crate::replica::Replica::time) at present, as this member knows it. Compare timestamps with this, and not with a
+    /// wall clock.
+    pub fn time(&self, now: Now) -> crate::hlc::Stamp {
+        self.mode.replica().time(now)
     }
 
     /// The leader of Raft, if this member knows one.

@@ -22,6 +22,9 @@ impl<S: StateMachine> Replica<S> {
         let propose = raft::Input::Propose { count };
         self.raft.check(&propose)?;
         self.check_weight(requests)?;
+        if self.must_drain_log(self.monotonic(now)) {
+            return Err(Refused::Full(Limit::Entries));
+        }
         let stamp = self.stamps(now, u64::from(count)).map_err(Refused::Clock)?;
         let index = self.raft.log().last().index.next();
         let source = Source::Requests(stamp, index, requests);

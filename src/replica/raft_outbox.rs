@@ -7,7 +7,7 @@ use crate::id::{Index, Members};
 use crate::machine::Outbox;
 use crate::raft::{self, Write};
 use crate::state_machine::StateMachine;
-use crate::time::{Now, Span};
+use crate::time::{Now, Span, Wall};
 
 /// Where the payloads come from for entries that Raft appends in this step.
 pub(super) enum Source<'a, C> {
@@ -35,8 +35,8 @@ pub(super) struct RaftOutbox<'a, S: StateMachine, X: ?Sized> {
     pub(super) window: &'a mut Window<S::Command>,
     pub(super) clock: &'a mut Clock,
     pub(super) timestamps: &'a mut Timestamps,
-    /// Whether the first entry of a new leader may have the time of its wall clock.
-    pub(super) may_rise_to_wall: bool,
+    /// The wall clock to which a new leader may rise before its first entry.
+    pub(super) wall_of_quorum: Option<Wall>,
     pub(super) marks: bool,
     pub(super) from_raft: &'a mut FromRaft,
     pub(super) source: Source<'a, S::Command>,
@@ -76,7 +76,8 @@ impl<S: StateMachine, X: Outbox<Output> + ?Sized> Outbox<raft::Output> for RaftO
                 let bare = if brings_entries { to.shared(self.witnesses) } else { Members::NONE };
                 let to = to.minus(bare);
                 if !to.is_empty() {
-                    let header = Header { message, early, bare: false };
+                    let is_vote = matches!(message, raft::Message::VoteReply { .. });
+                    let header = Header { message, early, bare: is_vote };
                     self.out.push(Output::Send { to, header });
                 }
                 if !bare.is_empty() {
@@ -171,8 +172,8 @@ impl<S: StateMachine, X: ?Sized> RaftOutbox<'_, S, X> {
             _ => Body::Barrier,
         };
         self.timestamps.steady.slew(self.now);
-        if self.may_rise_to_wall {
-            self.timestamps.rise_to_wall(self.now);
+        if let Some(wall) = self.wall_of_quorum {
+            self.timestamps.rise_to_wall(self.now.mono, wall);
         }
         let next = self.timestamps.next(self.clock, self.now);
         let stamp = if self.marks { next.first_marked(1) } else { next };

@@ -86,6 +86,9 @@ impl<S: StateMachine> Replica<S> {
                 let others = self.refused_by.without(from);
                 self.refused_by = if header.early { others.with(from) } else { others };
             }
+            raft::Message::VoteReply { .. } if !self.raft.has_liars() => {
+                self.timestamps.note_vote(from, header.bare);
+            }
             // The word leaves before the vote, because the first entry of the new leader sets the clocks of its followers.
             raft::Message::PreVote { last, .. } | raft::Message::Vote { last, .. }
                 if last >= self.raft.log().last() && self.raft.is_other_member(from) =>

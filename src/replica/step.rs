@@ -165,8 +165,9 @@ impl<S: StateMachine> Replica<S> {
         if now.mono < forward.mono {
             self.raft.clock_went_back(forward.mono);
         }
+        let may_rise = self.raft.leader().is_none() && !self.raft.has_liars() && self.is_idle();
         let out = RaftOutbox {
-            may_rise_to_wall: self.raft.leader().is_none() && self.may_rise_to_wall(forward),
+            wall_of_quorum: if may_rise { self.wall_of_quorum(forward) } else { None },
             marks: self.marks(),
             window: &mut self.window,
             clock: &mut self.clock,

@@ -2,8 +2,8 @@
 //!
 //! - A member sends a [word](super::words) to each candidate, so a leader that has restarted goes on with the time of its voters.
 //! - A follower asks its leader after a start, and after old entries, while the state measures something.
-//! - While nothing is measured, the leader rises to its wall clock, if the wall clocks of a quorum have reached that. So one wrong wall
-//!   clock moves no timestamp.
+//! - While nothing is measured, the leader rises to what the wall clocks of a quorum have reached. So one wrong wall clock moves no
+//!   timestamp. A leader that is far behind them takes no request until its log is applied, because any entry could begin a measurement.
 //!
 //! Where members may lie, `group/time.rs` exchanges the words.
 //!
@@ -13,22 +13,25 @@
 //!
 //! - A follower refuses an uncommitted entry that is ahead of both its clocks, until its leader has sent a word. A leader steps down if
 //!   the members that refuse its entries and send no words leave it no quorum.
-//! - A leader that has the words of no quorum rises to its own wall clock, because its followers check that.
+//! - Such a voter counts as agreeing with the leader's wall clock, because it checks that itself. A newer one sets [`Header::bare`](super::Header::bare)
+//!   in its vote.
 //! - A leader *marks* its timestamps, by the highest bit of the counter. Version 0.1.2 then goes on from them, and not from its wall clock.
 
 use super::raft_outbox::Source;
 use super::{Output, Replica};
+use crate::bounded::Map;
 use crate::hlc::{self, Clock, Stamp};
 use crate::id::{Index, Members, Slot};
+use crate::limits::MOST;
 use crate::machine::Outbox;
 use crate::quorum::Vote;
 use crate::raft;
 use crate::state_machine::StateMachine;
-use crate::steady::{self, Reading, SteadyClock};
-use crate::time::{Now, Span, Wall};
+use crate::steady::{self, FAR, Reading, SteadyClock};
+use crate::time::{Instant, Now, Span, Wall};
 
-/// A wall clock counts as having reached another one if it is at most so many times `max_offset` behind. That includes the delay of its word.
-const AGREEING: u64 = 4;
+/// For so many election timeouts the wall clock in a word counts. It may have been corrected since.
+const FRESH: u64 = 8;
 
 /// The group's time, as this member knows it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -38,9 +41,11 @@ pub(super) struct Timestamps {
     pub(super) vouched: Reading,
     /// The members that have sent a word.
     speakers: Members,
-    /// Those whose wall clocks had reached this member's, when that was `offset` microseconds ahead of its monotonic clock.
-    agreeing: Members,
-    offset: u64,
+    /// The voters that send none.
+    older: Members,
+    /// The wall clocks in recent words, and when the first of them came.
+    walls: Map<Slot, Option<Reading>, { MOST.members }>,
+    walls_at: Instant,
 }
 
 impl Timestamps {
@@ -49,8 +54,9 @@ impl Timestamps {
             steady: SteadyClock::new(max_offset, Stamp::ZERO),
             vouched: Reading::NONE,
             speakers: Members::NONE,
-            agreeing: Members::NONE,
-            offset: 0,
+            older: Members::NONE,
+            walls: Map::new(),
+            walls_at: Instant::ORIGIN,
         }
     }
 
@@ -60,32 +66,25 @@ impl Timestamps {
         clock.last().plus(1).max(Stamp::at(self.steady.stamping_time(now)))
     }
 
-    /// Rises to the wall clock. The log must measure nothing.
-    pub(super) fn rise_to_wall(&mut self, now: Now) {
-        self.steady.rise(now.mono, self.steady.reach(now, true));
+    /// Rises to a wall clock. The log must measure nothing.
+    pub(super) fn rise_to_wall(&mut self, now: Instant, wall: Wall) {
+        self.steady.rise(now, self.steady.reach(Now::both(now, wall), true));
     }
 
-    /// Takes the wall clock of another member. One without a wall clock agrees with any.
-    pub(super) fn compare_walls(&mut self, now: Now, from: Slot, theirs: Option<Wall>) {
-        let most = self.steady.max_offset().times(AGREEING);
-        let agrees = theirs.zip(now.wall).is_none_or(|(theirs, own)| own.since(theirs) <= most);
-        let others = self.agreeing(now).without(from);
-        if others.is_empty() {
-            self.offset = offset_of(now);
-        }
-        self.agreeing = if agrees { others.with(from) } else { others };
+    /// Notes that a member sends words.
+    pub(super) const fn note_speaker(&mut self, from: Slot) {
         self.speakers = self.speakers.with(from);
+        self.older = self.older.without(from);
     }
 
-    /// No member has agreed with a wall clock that was set since.
-    fn agreeing(&self, now: Now) -> Members {
-        let step = offset_of(now).wrapping_sub(self.offset).cast_signed().unsigned_abs();
-        if step <= self.steady.max_offset().as_micros() { self.agreeing } else { Members::NONE }
+    pub(super) const fn note_vote(&mut self, from: Slot, sends_words: bool) {
+        if sends_words {
+            self.note_speaker(from);
+        } else {
+            self.speakers = self.speakers.without(from);
+            self.older = self.older.with(from);
+        }
     }
-}
-
-fn offset_of(now: Now) -> u64 {
-    now.wall.unwrap_or_default().as_micros().wrapping_sub(now.mono.as_micros())
 }
 
 impl<S: StateMachine> Replica<S> {
@@ -107,6 +106,14 @@ impl<S: StateMachine> Replica<S> {
     #[must_use]
     pub fn held_back(&self, now: Now) -> Span {
         now.wall.unwrap_or_default().since(self.stamping_time(now))
+    }
+
+    /// How far the wall clock is from the group's time, if this member knows that. A follower does only while it asks for the time.
+    pub(crate) fn wall_clock_error(&self, now: Now) -> Option<Span> {
+        let questions = self.timestamps.steady.questions;
+        let is_asking = self.raft.has_liars() || self.is_measuring();
+        let knows = self.leads_and_is_current() || (is_asking && !questions.is_open());
+        Some(now.wall.filter(|_| knows)?.distance(self.stamping_time(now)))
     }
 
     fn stamping_time(&self, now: Now) -> Wall {
@@ -178,46 +185,84 @@ impl<S: StateMachine> Replica<S> {
         Stamp::at(latest).plus(u16::MAX.into())
     }
 
-    /// Slews the steady clock. That of a leader rises to the wall clock if it may.
+    /// Slews the steady clock. That of a leader rises to the wall clocks if it may.
     #[inline]
     pub(super) fn follow_wall(&mut self, now: Now) {
         self.timestamps.steady.slew(now);
-        if self.is_behind_wall(now) && self.raft.leads() {
-            self.catch_up_with_wall(now);
+        let has_reason = self.is_behind_wall(now) || !self.timestamps.walls.is_empty();
+        if has_reason && self.raft.leads() {
+            self.catch_up_with_walls(now);
         }
     }
 
     #[inline]
-    fn is_behind_wall(&self, now: Now) -> bool {
+    pub(super) fn is_behind_wall(&self, now: Now) -> bool {
         now.wall.is_some_and(|it| it > self.timestamps.steady.read(now.mono))
     }
 
     #[inline(never)]
-    fn catch_up_with_wall(&mut self, now: Now) {
-        if self.raft.has_liars() || !self.is_idle() {
+    fn catch_up_with_walls(&mut self, now: Now) {
+        if self.raft.has_liars() || self.is_measuring() {
+            self.timestamps.walls = Map::new();
             return;
         }
-        let may_rise = self.may_rise_to_wall(now);
-        let questions = &mut self.timestamps.steady.questions;
-        questions.ask_while(now.mono, !may_rise);
-        if may_rise {
-            questions.end();
-            self.timestamps.rise_to_wall(now);
+        let wall = self.wall_of_quorum(now);
+        if let Some(wall) = wall.filter(|_| self.is_idle()) {
+            self.timestamps.rise_to_wall(now.mono, wall);
         }
+        let is_behind = self.is_behind_wall(now);
+        if !is_behind && wall <= Some(self.timestamps.steady.read(now.mono)) {
+            self.timestamps.walls = Map::new();
+        }
+        self.timestamps.steady.questions.ask_while(now.mono, is_behind);
     }
 
-    /// Whether this member would rise to its wall clock if it were the leader.
+    fn are_walls_fresh(&self, now: Instant) -> bool {
+        now.since(self.timestamps.walls_at) <= self.raft.config().election_timeout.times(FRESH)
+    }
+
+    /// Keeps the wall clock of another member for a while.
+    pub(super) fn note_wall(&mut self, now: Instant, from: Slot, wall: Option<Wall>) {
+        let begins_anew = self.timestamps.walls.is_empty() || !self.are_walls_fresh(now);
+        let it = &mut self.timestamps;
+        if begins_anew {
+            it.walls.clear();
+            it.walls_at = now;
+        }
+        // There is room for each slot that a member can have.
+        let _ = it.walls.insert(from, wall.map(|wall| Reading::new(wall, now)));
+    }
+
+    /// What the wall clocks of a quorum have reached. That is this member's own if it is near, because words take time.
     #[inline(never)]
-    pub(super) fn may_rise_to_wall(&self, now: Now) -> bool {
-        // A witness checks no timestamp.
-        let certain = self.raft.configuration().witnesses().with(self.raft.config().me);
-        let is_quorum = |others: Members| {
-            let all = others.and(certain);
-            self.raft.vote_of(|slot| Some(all.contains(slot))) == Vote::Won
+    pub(super) fn wall_of_quorum(&self, now: Now) -> Option<Wall> {
+        let Timestamps { older, walls, .. } = &self.timestamps;
+        let own = steady::wall_of(now);
+        let all = || {
+            let heard = walls.iter().filter(|_| self.are_walls_fresh(now.mono));
+            let heard = heard.map(|(slot, wall)| (*slot, wall.map(|it| it.read(now.mono))));
+            heard.chain([(self.raft.config().me, own)])
         };
-        !self.raft.has_liars()
-            && self.is_idle()
-            && (is_quorum(self.timestamps.agreeing(now)) || !is_quorum(self.timestamps.speakers))
+        // A witness checks no timestamp, and a member without a wall clock agrees with any.
+        let silent = older.and(self.raft.configuration().witnesses());
+        let is_reached = |time: &Wall| {
+            let reached = all().filter(|it| it.1.is_none_or(|wall| wall >= *time));
+            let agreeing = reached.map(|it| it.0).collect::<Members>().and(silent);
+            self.raft.vote_of(|slot| Some(agreeing.contains(slot))) == Vote::Won
+        };
+        let highest = all().filter_map(|it| it.1).filter(is_reached).max()?;
+        Some(own.filter(|it| it.distance(highest) <= FAR).unwrap_or(highest))
+    }
+
+    /// Whether this leader would rise far if its log were applied. Under load that happens only if it takes no request.
+    #[inline]
+    pub(super) fn must_drain_log(&self, now: Now) -> bool {
+        let is_far = |wall: Wall| wall.since(self.timestamps.steady.read(now.mono)) > FAR;
+        S::MEASURES_TIME
+            && !self.timestamps.walls.is_empty()
+            && !self.is_measuring()
+            && !self.is_idle()
+            && self.wall_of_quorum(now).is_some_and(is_far)
     }
 
     /// Whether the applied state measures how long something lasts.

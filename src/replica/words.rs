@@ -70,7 +70,7 @@ impl<S: StateMachine> Replica<S> {
         }
         let now = self.monotonic(now);
         let counts = steady::contains(word.last, self.raft.log().last());
-        self.timestamps.compare_walls(now, from, word.wall);
+        self.timestamps.note_speaker(from);
         if counts {
             self.timestamps.steady.rise(now.mono, word.time);
         }
@@ -79,6 +79,8 @@ impl<S: StateMachine> Replica<S> {
             if counts {
                 self.timestamps.steady.questions.end();
             }
+        } else {
+            self.note_wall(now.mono, from, word.wall);
         }
         self.follow_wall(now);
         if word.is_question {
@@ -116,8 +118,6 @@ impl<S: StateMachine> Replica<S> {
     }
 
     fn lacks_wall_clocks(&self, now: Now) -> bool {
-        self.held_back(now) > crate::time::Span::ZERO
-            && self.is_idle()
-            && !self.may_rise_to_wall(now)
+        self.is_behind_wall(now) && !self.is_measuring() && self.wall_of_quorum(now) != now.wall
     }
 }

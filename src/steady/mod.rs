@@ -63,6 +63,9 @@ const NEAR: Span = Span::secs(1);
 /// In a shorter time the slew would be rounded away.
 const BETWEEN_SLEWS: Span = Span::millis(128);
 
+/// A clock that is further from the wall clocks is worth a short pause of the requests, and a report.
+pub(crate) const FAR: Span = Span::secs(1);
+
 /// A timestamp stands for its whole millisecond.
 const ROUNDING: Span = Span::micros(999);
 
@@ -258,9 +261,9 @@ impl SteadyClock {
         self.lost = self.lost.saturating_sub(millis_of(time));
     }
 
-    /// Whatever the clock has lost so far is nobody's fault.
-    pub(crate) const fn forgive_all(&mut self) {
-        self.lost = 0;
+    /// What the clock has lost since it was this one is no leader's fault.
+    pub(crate) fn forgive_since(&mut self, before: &Self) {
+        self.lost = self.lost.min(before.lost);
     }
 }
 

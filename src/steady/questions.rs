@@ -7,7 +7,7 @@ const ATTEMPTS: u8 = 8;
 /// During so many attempts a member waits for the answers before it gives a timestamp.
 const AWAITED: u8 = 2;
 /// While a reason lasts that no answer ends, the member asks again after this time.
-const RARELY: Span = Span::secs(10);
+pub(super) const RARELY: Span = Span::secs(10);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct Questions {

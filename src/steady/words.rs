@@ -4,7 +4,8 @@
 //! asked, and when words have raised its clock. A member whose log measures nothing names its wall clock. It does not rise to that alone, so
 //! one wrong wall clock moves no timestamp.
 
-use super::{Reading, SteadyClock, Word, contains, wall_of};
+use super::questions::RARELY;
+use super::{FAR, Reading, SteadyClock, Word, contains, wall_of};
 use crate::bounded::Map;
 use crate::hlc::Stamp;
 use crate::id::{EntryId, Members, Slot};
@@ -36,6 +37,8 @@ pub(crate) struct Listener {
 struct Heard {
     last: EntryId,
     time: Reading,
+    /// Whether that time was far behind the sender's wall clock.
+    is_behind: bool,
 }
 
 impl Heard {
@@ -70,9 +73,10 @@ impl Words {
 
     /// Keeps the word of another member.
     pub(crate) fn hear(&mut self, now: Instant, from: Slot, word: Word) {
+        let is_behind = word.wall.is_some_and(|it| it.since(word.time) > FAR);
+        let heard = Heard { last: word.last, time: Reading::new(word.time, now), is_behind };
         // There is room for each slot that a member can have.
-        let _ =
-            self.heard.insert(from, Heard { last: word.last, time: Reading::new(word.time, now) });
+        let _ = self.heard.insert(from, heard);
         self.answered = self.answered.with(from);
         self.owes |= word.is_question;
     }
@@ -138,6 +142,14 @@ impl Words {
         }
     }
 
+    /// Whether this member and enough others to be `n - f` are far behind their wall clocks.
+    pub(crate) fn are_behind(&self, now: Now, clock: &SteadyClock, own: &Listener) -> bool {
+        let is_behind = |it: &Heard| it.is_behind && now.mono.since(it.time.at) <= RARELY;
+        let others = || self.heard.iter().filter(|it| is_behind(it.1)).map(|it| *it.0).collect();
+        wall_of(now).is_some_and(|it| it.since(clock.read(now.mono)) > FAR)
+            && is_enough(others(), own)
+    }
+
     /// Whether the answers to the last question of any member have had the time to arrive.
     pub(crate) fn are_settled(&self, now: Instant, own: &Listener) -> bool {
         self.heard.values().all(|it| now.since(it.time.at) >= own.pause)
@@ -153,7 +165,7 @@ impl Words {
     ) -> bool {
         let is_withheld = is_measuring && !clock.questions.is_awaited() && clock.lost > MOST_LOST;
         if is_withheld || !is_measuring {
-            clock.forgive_all();
+            clock.lost = 0;
         }
         let forgiven = now.since(self.forgiven_until).divided(FORGIVEN);
         if clock.lost == 0 || forgiven.as_millis() > 0 {

@@ -67,7 +67,10 @@ fn a_node_whose_clock_stays_behind_the_groups_time_says_so_once_a_minute() {
     let trouble = said(&mut node, at(4), diagnostics::NUMBER).expect("it has trouble");
     assert!(trouble.contains("ms behind the group's time; correct it"), "{trouble}");
     assert_eq!(node.effects.warnings, [trouble], "and it is logged");
-    assert!(matches!(status(&mut node, at(4), 1), ReplyBody::Status(_)), "older clients ask for the status");
+    assert!(
+        matches!(status(&mut node, at(4), 1), ReplyBody::Status(_)),
+        "older clients ask for the status"
+    );
     for (second, lines) in [(30, 1), (65, 2)] {
         status(&mut node, at(second), 1);
         assert_eq!(node.effects.warnings.len(), lines, "{:?}", node.effects.warnings);
@@ -81,7 +84,8 @@ fn a_follower_that_has_heard_only_old_entries_does_not_blame_its_clock() {
     let hour_later = |second: u64| Now { wall: at(3_600 + second).wall, ..at(second) };
     let term = Term::new(1);
     let commit = Index::new(1);
-    let message = Message::Append { term, prev: EntryId::ZERO, entries: term, count: 1, commit, round: 1 };
+    let message =
+        Message::Append { term, prev: EntryId::ZERO, entries: term, count: 1, commit, round: 1 };
     node.now = hour_later(1);
     node.settle(append(message, 0));
     assert_eq!(said(&mut node, hour_later(4), diagnostics::NUMBER), None);
@@ -105,10 +109,7 @@ fn a_follower_whose_clock_is_ahead_of_the_leaders_new_timestamps_says_so() {
     assert!(receive(1, 1, 0, 3_600).is_empty(), "it may have waited in this node's queue");
     assert!(receive(9, 2, 2, 3_600).is_empty(), "it was committed, and may be old");
     let lines = receive(10, 3, 2, 3_600);
-    assert!(
-        lines[0].contains("s ahead of the group's time"),
-        "{lines:?}"
-    );
+    assert!(lines[0].contains("s ahead of the group's time"), "{lines:?}");
     assert!(receive(80, 4, 3, 0).is_empty(), "it was corrected");
 }
 
