@@ -219,8 +219,8 @@ impl Oracle {
 
     /// A correct member has taken a step at this simulated time.
     pub(super) fn shows_time(&mut self, at: u64, group: &Machine, now: Now) {
-        let millis =
-            now.wall.unwrap_or_default().before(group.replica().held_back(now)).as_millis();
+        let wall = now.wall.unwrap_or_default().as_micros();
+        let millis = (wall - group.replica().held_back(now).as_micros()) / 1_000;
         self.lowest.truncate(self.lowest.partition_point(|it| it.millis < millis));
         self.lowest.push(Shown { at, millis });
     }

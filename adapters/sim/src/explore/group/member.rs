@@ -220,7 +220,7 @@ impl Member {
     /// Gives this member the words of all others, whose logs end with `last`. The search has no words in flight: they would multiply
     /// its states, and its laws are not about time.
     fn tell_time(&mut self, now: Now, last: EntryId, effects: &mut Effects) {
-        let round = CIVIL.after(MAX_OFFSET).as_micros();
+        let round = CIVIL.as_micros() + MAX_OFFSET.as_micros();
         let message =
             Message::Conflict { term: Term::ZERO, rejected: Index::ZERO, hint: last, round };
         let header = Header { message, early: false, bare: true };

@@ -17,7 +17,7 @@ use quorate::event::SteppedDown;
 use quorate::raft::{Message, Write};
 use quorate::replica::Output;
 use quorate::rng::Rng;
-use quorate::time::Wall;
+use quorate::time::{Span, Wall};
 use quorate::{Event, Refused};
 use std::rc::Rc;
 
@@ -45,9 +45,10 @@ impl<H: Hosted> SimulatedGroup<H> {
         if machine.raft().leads() && machine.held_back(now) > self.setup.max_offset {
             self.marks.hit(Mark::ClockRefused);
         }
-        let right = Wall::from_micros(Clocks::civil(self.now));
-        self.lead = self.lead.max(now.wall.unwrap_or(right).since(right));
-        self.books.fastest = right.after(self.lead);
+        let right = Clocks::civil(self.now);
+        let ahead = now.wall.map_or(0, |it| it.as_micros().saturating_sub(right));
+        self.lead = self.lead.max(Span::micros(ahead));
+        self.books.fastest = Wall::from_micros(right + self.lead.as_micros());
         self.hash = fold(self.hash, &(slot, now.mono, &self.said.outputs));
         ensure(!self.said.overflowed, "Q2", || format!("n{slot} says too much"))?;
         if let Err(refused) = &result {

@@ -137,11 +137,12 @@ impl<E: Clone + std::hash::Hash + std::fmt::Debug> RaftOracle<E> {
     /// Checks the timestamp of an entry that this member has just made.
     fn check_time(&self, slot: usize, id: EntryId, stamp: Stamp, now: Now) -> Verdict {
         let wall = now.wall.unwrap_or_default();
-        let most = wall.max(self.fastest).after(self.max_offset).as_millis();
+        let most = wall.max(self.fastest).as_millis() + self.max_offset.as_millis();
+        let least = wall.as_micros().saturating_sub(self.held_back.as_micros()) / 1_000;
         ensure(stamp.millis() <= most, "C3", || {
             format!("n{slot} stamps {id} {} ms ahead of all clocks", stamp.millis() - most)
         })?;
-        ensure(stamp.millis() >= wall.before(self.held_back).as_millis(), "C2", || {
+        ensure(stamp.millis() >= least, "C2", || {
             format!("n{slot} stamps {id} behind its own clock")
         })
     }
