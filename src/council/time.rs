@@ -112,8 +112,8 @@ impl<S: StateMachine> Council<S> {
             Some(self.time.steady.stamping_time(now))
         } else if S::IGNORES_TIME && (now.wall.is_some() || self.counts_stamps_up()) {
             let last = self.pbft.stamped().max(self.at.stamp).time();
-            let least = last.before(self.pbft.config().max_offset.divided(2));
-            steady::wall_of(now).max(Some(least))
+            let lowest = last.before(self.pbft.config().max_offset.divided(2));
+            steady::wall_of(now).max(Some(lowest))
         } else {
             now.wall
         };

@@ -137,8 +137,8 @@ impl Words {
         let fresh = self.heard.iter().filter(|it| it.1.is_fresh(now)).map(|it| *it.0).collect();
         let reached = self.reached(now, own, clock.read(now), |it| it.is_fresh(now));
         if let Some(time) = reached.filter(|_| is_enough(fresh, own)) {
-            let least = last.time().after(clock.headroom());
-            clock.fall(now, time.after(clock.tolerance()).max(least));
+            let lowest = last.time().after(clock.headroom());
+            clock.fall(now, time.after(clock.tolerance()).max(lowest));
         }
     }
 

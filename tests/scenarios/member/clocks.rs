@@ -180,7 +180,7 @@ fn one_wrong_clock_moves_no_timestamp_and_its_member_says_so() {
 fn frequent_critical_commands_make_no_lease_longer() {
     for latency in [Span::ZERO, Span::millis(75)] {
         let table = Table::new(lease::Config::default(), SMALL);
-        let config = Sandbox::<Mixed>::config(4).with_timeout(Span::secs(1));
+        let config = Sandbox::<Mixed>::config(4).with_election_timeout(Span::secs(1));
         let group = &mut Sandbox::<Mixed>::new(&config, table, 1).unwrap();
         group.hosts.iter_mut().for_each(|it| it.link = Link { latency, ..Link::IDEAL });
         group.run(Span::secs(10));

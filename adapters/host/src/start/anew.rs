@@ -71,21 +71,20 @@ impl Remains {
     pub fn of_node<S: Service>(
         config: &Config,
         state: impl Fn() -> S + Send + 'static,
-        now: Now,
+        _: Now,
     ) -> Result<Self, Error> {
         let data = &config.node.data;
         if folder::check_empty(data).is_ok() {
             return Err(Error::Empty { folder: data.clone() });
         }
         database::refuse_database(&Os, data)?;
-        Self::read(config, state, now).map(|it| it.0)
+        Self::read(config, state).map(|it| it.0)
     }
 
     /// The same. If the states are databases, it returns their folders and logs in place of backups.
     pub(super) fn read<S: Service>(
         config: &Config,
         state: impl Fn() -> S + Send + 'static,
-        now: Now,
     ) -> Result<(Self, Left<S::Command>), Error> {
         let (data, me) = (&config.node.data, NodeId::new(config.node.id));
         let lock = folder::lock(data, &data.display().to_string())?;
@@ -97,7 +96,7 @@ impl Remains {
         )?;
         let (former, disks) =
             (folder.incarnation(), (folder, Overlay::of(&data.join("log"))?, options()));
-        let opened = recover((config, true), disks, (LIMITS, [0, 0]), now, state)?;
+        let opened = recover((config, true), disks, (LIMITS, [0, 0]), state)?;
         let (mut driver, mut it) = (opened.driver, Self::default());
         let others = driver.view.others().into_iter();
         it.others

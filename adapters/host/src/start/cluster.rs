@@ -61,11 +61,11 @@ pub struct Opened<S: Service, D: Disk = RealDisk> {
 /// [`OpenError`]; no group was changed.
 pub fn open<S: Service>(
     config: &Config,
-    now: Now,
+    _: Now,
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S>, OpenError> {
     refuse_tls(config)?;
-    open_in(&Os, (config, false), now, state, |line| line.log())
+    open_in(&Os, (config, false), state, |line| line.log())
 }
 
 /// A host that opens the node itself would run it without its certificate.
@@ -79,7 +79,6 @@ fn refuse_tls(config: &Config) -> Result<(), OpenError> {
 pub(crate) fn open_in<S: Service, P: Platform>(
     platform: &P,
     (config, is_server): (&Config, bool),
-    now: Now,
     state: impl Fn() -> S + Send + 'static,
     mut log: impl FnMut(Line),
 ) -> Result<Opened<S, P::Disk>, OpenError> {
@@ -99,7 +98,7 @@ pub(crate) fn open_in<S: Service, P: Platform>(
     let segment_bytes = platform.segment_bytes(options().segment_bytes);
     let disks = (folder, disk, Options { segment_bytes, salt: platform.random() });
     let chosen = (platform.limits(LIMITS), [platform.random(), platform.random()]);
-    let mut opened = recover((config, is_server), disks, chosen, now, state)?;
+    let mut opened = recover((config, is_server), disks, chosen, state)?;
     let (is_copy, name) = (platform.check_copy(data, config.accept_copy), data.display());
     if opened.known.refused.take_if(|_| config.accept_copy).is_some() {
         warn(&format!(
@@ -151,11 +150,11 @@ fn refuse_only_voter<S: Service>(
 pub fn open_on<S: Service, D: Disk>(
     config: &Config,
     disks: (Folder<D>, D, Options),
-    now: Now,
+    _: Now,
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S, D>, OpenError> {
     refuse_tls(config)?;
-    let opened = recover((config, false), disks, (LIMITS, [random(), random()]), now, state)?;
+    let opened = recover((config, false), disks, (LIMITS, [random(), random()]), state)?;
     // The caller runs no trial.
     opened.known.refused.clone().map_or(Ok(opened), |why| Err(OpenError::Groups(why)))
 }
@@ -164,7 +163,6 @@ pub(super) fn recover<S: Service, D: Disk>(
     (config, is_server): (&Config, bool),
     (mut folder, disk, options): (Folder<D>, D, Options),
     (limits, [seed, run]): (Limits, [u64; 2]),
-    now: Now,
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S, D>, OpenError> {
     let lost = |error: &dyn fmt::Display| OpenError::Groups(format!("{error}: {REMEDY}"));

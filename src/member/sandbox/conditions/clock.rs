@@ -69,7 +69,9 @@ impl Setting {
             0 => Self::Absent,
             1 => Self::In1970,
             2 => Self::Ahead(YEAR),
-            3 => Self::Ahead(scaled(rng, DAY, 9_000 * YEAR.cast_unsigned()).cast_signed()),
+            3 => {
+                Self::Ahead(scaled(rng, DAY, const { 9_000 * YEAR.cast_unsigned() }).cast_signed())
+            }
             4 => {
                 let most = scaled(rng, CRYSTAL, 83_333);
                 Self::Drifting(signed(rng, most))

@@ -46,7 +46,7 @@ pub(super) fn open_with<S: Service, P: Platform>(
     let commands = command_limit(config.max_command_bytes)?;
     let config = &if choices.merge.is_some() { config.clone() } else { config.without_merging() };
     let (data, me, mut lines) = (&config.node.data, NodeId::new(config.node.id), Vec::new());
-    let opened = start::cluster::open_in(platform, (config, true), now, state, |line| {
+    let opened = start::cluster::open_in(platform, (config, true), state, |line| {
         lines.push(Output::Log(line))
     });
     let start::cluster::Opened { mut driver, log, known, life, folder, asides } =

@@ -156,7 +156,7 @@ impl Plan<'_> {
             files.extend(all.filter(|it| !matches!(it.1.try_exists(), Ok(false))));
             (Remains::of(inventory), Vec::new())
         } else if data.join(FOLDER).exists() {
-            Remains::read(config, Hosted::<OnDisk<D>>::default, self.clock.now())?
+            Remains::read(config, Hosted::<OnDisk<D>>::default)?
         } else {
             return Err(backup::Error::Empty { folder: data.clone() }.into());
         };
