@@ -41,6 +41,7 @@
 mod execute;
 mod input;
 pub(crate) mod member;
+mod older;
 mod outbox;
 mod output;
 #[cfg(feature = "alloc")]

@@ -4,18 +4,19 @@
 //! - Executing a position clamps the clock.
 //! - A member leaves the view of a primary whose timestamps make leases longer.
 //!
-//! Programs up to version 0.1.2 check timestamps against their wall clocks (`pbft/stamps.rs`). So the rule applies with rules 8, or once
-//! `n - f` members have sent a word. Until then a member believes its wall clock, as those programs do. A word travels as a [`Status`] of the highest view, which no member reaches. An older program takes it for the
-//! status of a member that lacks nothing.
+//! Programs up to version 0.1.2 check timestamps against their wall clocks, and could not follow a time that is behind those. So the rule applies
+//! from rules 8 on. `older.rs` and `pbft/stamps.rs` have what holds until then.
+//!
+//! A word travels as a [`Status`] of the highest view, which no member reaches. So each host that passes a status on passes words on too.
 //!
 //! If the state [ignores time](StateMachine::IGNORES_TIME), there are no words. From rules 7 on, the primary then only counts timestamps up.
 
+use super::older::WallClock;
 use super::{Council, Output, Request};
 use crate::hlc::Stamp;
 use crate::id::{EntryId, Index, Members, Slot, Term, View};
 use crate::machine::Outbox;
 use crate::pbft::{self, MOST_STAMPS, Message, Reach, Status};
-use crate::quorum;
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::steady::{self, Listener, SteadyClock, Word, Words};
@@ -27,6 +28,7 @@ const VIEW_OF_WORDS: View = View::new(u64::MAX);
 pub(super) struct Time {
     pub(super) steady: SteadyClock,
     words: Words,
+    wall: WallClock,
     /// Whether the host has said that all members have the rule.
     is_chosen: bool,
 }
@@ -35,7 +37,7 @@ impl Time {
     #[inline(always)]
     pub(super) const fn new(max_offset: Span, last: Stamp) -> Self {
         let steady = SteadyClock::new(max_offset, last).among_liars();
-        Self { steady, words: Words::new(), is_chosen: false }
+        Self { steady, words: Words::new(), wall: WallClock::UNSEEN, is_chosen: false }
     }
 }
 
@@ -57,7 +59,7 @@ const fn status_of(word: Word) -> Status {
 
 impl<S: StateMachine> Council<S> {
     /// The same member, whose timestamps depend on no wall clock: no step of those clocks ends a lease early or stops the group. A state with a
-    /// [rules number](StateMachine::rules_number) gets that by itself. For any other, call this for all members, once none has version 0.1.2
+    /// [rules number](StateMachine::rules_number) gets that with rules 8. For any other, call this for all members, once none has version 0.1.2
     /// of this library or an earlier one.
     ///
     /// ```
@@ -78,17 +80,14 @@ impl<S: StateMachine> Council<S> {
         self.stamping_time(now).wall.map_or(Stamp::ZERO, Stamp::at).max(self.at.stamp)
     }
 
-    fn has_words(&self) -> bool {
-        !S::IGNORES_TIME && (self.time.is_chosen || self.machine.rules_number().is_some())
+    fn is_steady(&self) -> bool {
+        !S::IGNORES_TIME
+            && (self.time.is_chosen || self.machine.rules_number() >= Some(RulesNumber::EIGHTH))
     }
 
-    fn is_steady(&self) -> bool {
-        let config = self.pbft.config();
-        let speakers = || self.time.words.speakers().with(config.me);
-        self.has_words()
-            && (self.time.is_chosen
-                || self.machine.rules_number() >= Some(RulesNumber::EIGHTH)
-                || speakers().len() >= quorum::correct(config.members.len()))
+    /// Whether the group can still get the rule by its rules number, and has something to lose until then.
+    fn awaits_rule(&self) -> bool {
+        self.machine.rules_number().is_some() && self.is_measuring()
     }
 
     /// Whether the state measures how long something lasts.
@@ -114,6 +113,8 @@ impl<S: StateMachine> Council<S> {
             let last = self.pbft.stamped().max(self.at.stamp).time();
             let lowest = last.before(self.pbft.config().max_offset.divided(2));
             steady::wall_of(now).max(Some(lowest))
+        } else if self.awaits_rule() {
+            self.time.wall.read(now, self.pbft.config().max_offset)
         } else {
             now.wall
         };
@@ -176,7 +177,11 @@ impl<S: StateMachine> Council<S> {
 
     /// Lets the clock follow the words, and sends this member's word if one is due. `now` has the wall clock itself.
     pub(super) fn watch_time<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
-        if !self.has_words() || self.pbft.stopped().is_some() {
+        if !self.is_steady() {
+            let used = self.stamping_time(now).wall;
+            return self.time.wall.note(now, used.filter(|_| S::MEASURES_TIME));
+        }
+        if self.pbft.stopped().is_some() {
             return;
         }
         let config = self.pbft.config();
@@ -188,16 +193,11 @@ impl<S: StateMachine> Council<S> {
             is_idle: !is_measuring,
             pause: config.resend,
         };
-        let is_steady = self.is_steady();
         let has_requests = self.pool.len() > 0;
         let Time { steady, words, .. } = &mut self.time;
         words.follow(now, steady, &own);
-        if !is_steady && !steady.questions.is_awaited() {
-            // Otherwise the time would fall behind that of the older programs when the rule begins to apply.
-            steady.rise(now.mono, steady.reach(now, true));
-        }
         // An idle group is silent.
-        if is_steady && has_requests {
+        if has_requests {
             steady.questions.ask_while(now.mono, !steady.follows_wall(now));
         }
         if self.pbft.waits_for_clock() {
@@ -206,7 +206,7 @@ impl<S: StateMachine> Council<S> {
         if self.pbft.leads() && has_requests && !steady.questions.is_awaited() {
             words.fall_back(now.mono, steady, &own, self.pbft.stamped().max(self.at.stamp));
         }
-        if words.is_time_withheld(now.mono, steady, is_steady && is_measuring) {
+        if words.is_time_withheld(now.mono, steady, is_measuring) {
             self.pbft.end_turn();
         }
         let to = own.members.without(own.me);
@@ -221,6 +221,6 @@ impl<S: StateMachine> Council<S> {
     /// When this member has a word to send.
     pub(super) fn word_due(&self) -> Option<Instant> {
         let due = self.time.words.deadline(&self.time.steady, self.pbft.config().resend);
-        due.filter(|_| self.has_words())
+        due.filter(|_| self.is_steady())
     }
 }

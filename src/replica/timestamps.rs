@@ -243,11 +243,13 @@ impl<S: StateMachine> Replica<S> {
             let heard = heard.map(|(slot, wall)| (*slot, wall.map(|it| it.read(now.mono))));
             heard.chain([(self.raft.config().me, own)])
         };
-        // A witness checks no timestamp, and a member without a wall clock agrees with any.
-        let silent = older.and(self.raft.configuration().witnesses());
+        // Members that name no wall clock agree with this member's. They must not help another one to a quorum.
+        let clockless = all().filter(|it| it.1.is_none()).map(|it| it.0).collect();
+        let silent = older.and(self.raft.configuration().witnesses()).and(clockless);
         let is_reached = |time: &Wall| {
-            let reached = all().filter(|it| it.1.is_none_or(|wall| wall >= *time));
-            let agreeing = reached.map(|it| it.0).collect::<Members>().and(silent);
+            let reached: Members = all().filter(|it| it.1 >= Some(*time)).map(|it| it.0).collect();
+            let agreeing =
+                if own.is_none_or(|it| it >= *time) { reached.and(silent) } else { reached };
             self.raft.vote_of(|slot| Some(agreeing.contains(slot))) == Vote::Won
         };
         let highest = all().filter_map(|it| it.1).filter(is_reached).max()?;

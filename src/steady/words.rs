@@ -81,11 +81,6 @@ impl Words {
         self.owes |= word.is_question;
     }
 
-    /// The members whose words this one has.
-    pub(crate) fn speakers(&self) -> Members {
-        self.heard.iter().map(|it| *it.0).collect()
-    }
-
     /// Forgets the words of logs that lack the opening of this epoch.
     pub(crate) fn forget_before(&mut self, epoch: u32) {
         self.heard.retain(|_, it| it.last.term.epoch() >= epoch);
