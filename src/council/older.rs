@@ -19,11 +19,16 @@ pub(super) struct WallClock {
 impl WallClock {
     pub(super) const UNSEEN: Self = Self { followed: None, ignored_since: None };
 
+    /// What the wall clock shows now, unless it was set.
+    pub(super) fn expected(&self, now: Instant) -> Option<Wall> {
+        self.followed.map(|it| it.read(now))
+    }
+
     /// The wall clock, without a recent step forward by more than `max_offset`.
     pub(super) fn read(&self, now: Now, max_offset: Span) -> Option<Wall> {
         let wall = now.wall?;
         let may_ignore = self.ignored_since.is_none_or(|it| now.mono.since(it) < IGNORED_FOR);
-        let expected = self.followed.filter(|_| may_ignore).map(|it| it.read(now.mono));
+        let expected = self.expected(now.mono).filter(|_| may_ignore);
         Some(expected.filter(|it| wall.since(*it) > max_offset).unwrap_or(wall))
     }
 

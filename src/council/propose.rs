@@ -109,6 +109,9 @@ impl<S: StateMachine> Council<S> {
         }
         let count = STAMPS.saturating_mul(requests.len() as u64);
         let stamp = self.stamp(now, count).map_err(Refused::Clock)?;
+        if self.reach(now.mono).is_some_and(|it| !it.allows(self.pbft.proposed().next(), stamp)) {
+            return Err(Refused::Clock(hlc::Error::Exhausted));
+        }
         if !self.payloads.keep(digest, requests) {
             return Err(Refused::Full(Limit::Slots));
         }
@@ -119,11 +122,11 @@ impl<S: StateMachine> Council<S> {
 
     /// The first of so many stamps for the next proposal.
     fn stamp(&self, now: Now, count: u64) -> Result<Stamp, hlc::Error> {
-        if let Some(reach) = self.reach(now.mono) {
-            let index = self.pbft.proposed().next();
+        if let Some(reach) = self.reach(now.mono).filter(|it| it.clock.is_some()) {
             let present = now.wall.map_or(Stamp::ZERO, Stamp::at);
-            let stamp = present.min(reach.latest(index)).max(self.lowest_stamp());
-            return if reach.allows(index, stamp) { Ok(stamp) } else { Err(hlc::Error::Exhausted) };
+            return Ok(present
+                .min(reach.latest(self.pbft.proposed().next()))
+                .max(self.lowest_stamp()));
         }
         if self.counts_stamps_up() {
             return Ok(self.lowest_stamp());

@@ -121,11 +121,13 @@ impl<S: StateMachine> Council<S> {
         Now { wall, ..now }
     }
 
-    /// The timestamps that this member may approve, if the rule applies.
+    /// The timestamps that this member may approve, if the rule applies or may come to. After a restart, a member has the rules of its last
+    /// checkpoint until it has executed its log again.
     pub(super) fn reach(&self, now: Instant) -> Option<Reach> {
         let steady = &self.time.steady;
-        self.is_steady().then(|| Reach {
-            clock: Stamp::at(steady.read(now)),
+        let may_become_steady = S::MEASURES_TIME && self.machine.rules_number().is_some();
+        (self.is_steady() || may_become_steady).then(|| Reach {
+            clock: self.is_steady().then(|| Stamp::at(steady.read(now))),
             next: self.executed.next(),
             pipelined: self.at.stamp.after(steady.slack()),
         })
@@ -146,9 +148,12 @@ impl<S: StateMachine> Council<S> {
     pub(super) fn has_stamp(&self) -> bool {
         let Some(reach) = self.reach(self.now) else { return true };
         let steady = &self.time.steady;
-        let present = Stamp::at(steady.stamping_time(Now { mono: self.now, wall: None }));
-        !steady.questions.is_awaited()
-            && reach.allows(self.pbft.proposed().next(), present.max(self.lowest_stamp()))
+        let present = match reach.clock {
+            Some(_) if steady.questions.is_awaited() => return false,
+            Some(_) => steady.stamping_time(Now { mono: self.now, wall: None }),
+            None => self.time.wall.expected(self.now).unwrap_or_default().after(self.pbft.lead()),
+        };
+        reach.allows(self.pbft.proposed().next(), Stamp::at(present).max(self.lowest_stamp()))
     }
 
     /// Since when this member knows the requests of a batch that would be executed.

@@ -29,11 +29,12 @@ pub(crate) struct Known {
     pub(crate) since: Instant,
 }
 
-/// The stamps that a member with a steady clock may propose or prepare.
+/// The stamps that a member with a steady clock may propose or prepare. One that may get such a clock with a position that it has not executed
+/// yet is limited in its pipeline too.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct Reach {
-    /// What that clock shows.
-    pub(crate) clock: Stamp,
+    /// What that clock shows, once the member goes by it.
+    pub(crate) clock: Option<Stamp>,
     /// The first position that is not executed.
     pub(crate) next: Index,
     /// The highest stamp of any later position. A position before it may still clamp the clock, though not below this. Without this limit a
@@ -43,7 +44,8 @@ pub(crate) struct Reach {
 
 impl Reach {
     pub(crate) fn latest(&self, index: Index) -> Stamp {
-        if index <= self.next { self.clock } else { self.clock.min(self.pipelined) }
+        let clock = self.clock.unwrap_or(Stamp::MAX);
+        if index <= self.next { clock } else { clock.min(self.pipelined) }
     }
 
     /// All stamps of the position count, or a primary could gain a millisecond with each position.
@@ -53,6 +55,18 @@ impl Reach {
 }
 
 impl Pbft {
+    fn steady_reach(&self) -> Option<Reach> {
+        self.reach.filter(|it| it.clock.is_some())
+    }
+
+    /// Whether a clock is why this member has not voted for the next proposal, and not the pipeline.
+    pub(super) fn doubts_stamp(&self, index: Index, stamp: Stamp) -> bool {
+        match self.steady_reach() {
+            Some(_) => self.waits_for_clock(),
+            None => self.wall.is_some() && self.reach.is_none_or(|it| it.allows(index, stamp)),
+        }
+    }
+
     /// Whether this member has not voted for the next proposal, because its steady clock has not reached the stamp.
     pub(crate) fn waits_for_clock(&self) -> bool {
         let proposal = self.window.at(self.voted.next()).and_then(|it| it.proposal);
@@ -106,18 +120,19 @@ impl Pbft {
         let Some(now) = self.clock() else { return is_vouched_for() };
         let most = self.config.max_offset;
         let is_recent = self.ignores_time || now.since(stamp) <= most.plus(self.timeout());
-        if let Some(reach) = self.reach {
+        if let Some(reach) = self.steady_reach() {
             return (reach.allows(index, stamp) && (self.measures_time || is_recent))
                 || is_vouched_for();
         }
-        let is_near = stamp.since(now) <= most && is_recent;
+        let is_in_reach = self.reach.is_none_or(|it| it.allows(index, stamp));
+        let is_near = stamp.since(now) <= most && is_recent && is_in_reach;
         is_near && (!self.measures_time || instance.is_timely || is_vouched_for())
     }
 
     /// How long this member must still wait with its certificate for the stamps of a position, and so with its `Commit` vote. Each quorum has a correct
     /// member with a clock. A value that is committed has waited already.
     pub(super) fn wait_for(&self, index: Index, stamp: Stamp) -> Option<Span> {
-        let waits = self.measures_time && self.reach.is_none() && index > self.committed;
+        let waits = self.measures_time && self.steady_reach().is_none() && index > self.committed;
         let now = self.clock().filter(|_| waits)?;
         let last = stamp.plus(MOST_STAMPS);
         Some(last.since(now)).filter(|it| *it > Span::ZERO)
