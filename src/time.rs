@@ -169,6 +169,7 @@ impl Wall {
     }
 
     /// Zero if `earlier` is later.
+    #[inline]
     pub(crate) const fn since(self, earlier: Self) -> Span {
         Span(self.0.saturating_sub(earlier.0))
     }

@@ -85,7 +85,7 @@ impl<S: StateMachine> Council<S> {
                 }
                 return false;
             };
-            if !S::IGNORES_TIME {
+            if self.keeps_steady_clock() {
                 known_since = self.known_since(now.mono, batch);
             }
             for (request, nth) in batch.iter().zip(0_u64..) {
@@ -121,7 +121,7 @@ impl<S: StateMachine> Council<S> {
         if self.clock.observe(now, self.at.stamp).is_err() {
             self.clock.raise(self.at.stamp); // The stamp is committed, so it counts.
         }
-        if !S::IGNORES_TIME && self.at.stamp > before {
+        if self.keeps_steady_clock() && self.at.stamp > before {
             let steady = &mut self.time.steady;
             let unclamped = *steady;
             let age = now.mono.since(known_since);

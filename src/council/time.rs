@@ -80,9 +80,15 @@ impl<S: StateMachine> Council<S> {
         self.stamping_time(now).wall.map_or(Stamp::ZERO, Stamp::at).max(self.at.stamp)
     }
 
+    #[inline]
     fn is_steady(&self) -> bool {
         !S::IGNORES_TIME
             && (self.time.is_chosen || self.machine.rules_number() >= Some(RulesNumber::EIGHTH))
+    }
+
+    /// Whether the steady clock must follow the log, because the rule applies or may come to.
+    pub(super) fn keeps_steady_clock(&self) -> bool {
+        !S::IGNORES_TIME && (self.time.is_chosen || self.machine.rules_number().is_some())
     }
 
     /// Whether the group can still get the rule by its rules number, and has something to lose until then.
@@ -181,11 +187,17 @@ impl<S: StateMachine> Council<S> {
     }
 
     /// Lets the clock follow the words, and sends this member's word if one is due. `now` has the wall clock itself.
+    #[inline]
     pub(super) fn watch_time<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
-        if !self.is_steady() {
-            let used = self.stamping_time(now).wall;
-            return self.time.wall.note(now, used.filter(|_| S::MEASURES_TIME));
+        if self.is_steady() {
+            self.exchange_words(now, out);
+        } else if S::MEASURES_TIME {
+            self.time.wall.note(now, self.stamping_time(now).wall);
         }
+    }
+
+    #[inline(never)]
+    fn exchange_words<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
         if self.pbft.stopped().is_some() {
             return;
         }
@@ -225,7 +237,7 @@ impl<S: StateMachine> Council<S> {
 
     /// When this member has a word to send.
     pub(super) fn word_due(&self) -> Option<Instant> {
-        let due = self.time.words.deadline(&self.time.steady, self.pbft.config().resend);
-        due.filter(|_| self.is_steady())
+        let Time { steady, words, .. } = &self.time;
+        if self.is_steady() { words.deadline(steady, self.pbft.config().resend) } else { None }
     }
 }

@@ -19,6 +19,7 @@ impl<S: StateMachine> Replica<S> {
         self.raft.expect_liars();
         self.evicted = Some(Evicted::new());
         self.timestamps.steady = self.timestamps.steady.among_liars();
+        self.timestamps.marks = false;
     }
 
     pub(crate) fn take_contradiction(&mut self) -> bool {

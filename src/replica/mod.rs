@@ -282,7 +282,7 @@ impl<S: StateMachine> Replica<S> {
             exists: Exists::Yes,
             window: Window::new(raft.log().start().index),
             clock: Clock::new(clock),
-            timestamps: Timestamps::new(clock.max_offset),
+            timestamps: Timestamps::new(clock.max_offset, S::MEASURES_TIME),
             sessions: Sessions::new(),
             evicted: None,
             state,

@@ -36,6 +36,7 @@ impl<S: StateMachine> Replica<S> {
         let first = EntryId::new(self.raft.term(), index);
         out.push(Output::Submitted { first, count });
         self.finish(now, out);
+        self.ask_for_time(now, out);
         Ok(())
     }
 

@@ -7,7 +7,7 @@ use crate::id::{Index, Members};
 use crate::machine::Outbox;
 use crate::raft::{self, Write};
 use crate::state_machine::StateMachine;
-use crate::time::{Now, Span, Wall};
+use crate::time::{Now, Span};
 
 /// Where the payloads come from for entries that Raft appends in this step.
 pub(super) enum Source<'a, C> {
@@ -35,9 +35,6 @@ pub(super) struct RaftOutbox<'a, S: StateMachine, X: ?Sized> {
     pub(super) window: &'a mut Window<S::Command>,
     pub(super) clock: &'a mut Clock,
     pub(super) timestamps: &'a mut Timestamps,
-    /// The wall clock to which a new leader may rise before its first entry.
-    pub(super) wall_of_quorum: Option<Wall>,
-    pub(super) marks: bool,
     pub(super) from_raft: &'a mut FromRaft,
     pub(super) source: Source<'a, S::Command>,
     /// The members that receive no payloads.
@@ -144,11 +141,17 @@ impl<S: StateMachine, X: ?Sized> RaftOutbox<'_, S, X> {
         if last > self.window.last() {
             newest = self.append_own_entries(last, is_change);
         }
-        if let Some((newest, oldest)) = newest.zip(self.window.get(first)) {
-            let age = if let Source::Entries(.., age) = self.source { age } else { Span::ZERO };
-            self.timestamps.steady.clamp(self.now, oldest.stamp, newest, age);
-            self.clock.go_on_from(self.now, newest);
+        let Some(newest) = newest else { return };
+        // A member's own timestamps are within the slack of its clock.
+        if let Source::Entries(.., age) = self.source {
+            let oldest = if first == last {
+                newest
+            } else {
+                self.window.get(first).map_or(newest, |it| it.stamp)
+            };
+            self.timestamps.steady.clamp(self.now, oldest, newest, age);
         }
+        self.clock.go_on_from(self.now, newest);
     }
 
     /// Fills the window up to `last` with entries of this member, and returns the last timestamp.
@@ -172,11 +175,8 @@ impl<S: StateMachine, X: ?Sized> RaftOutbox<'_, S, X> {
             _ => Body::Barrier,
         };
         self.timestamps.steady.slew(self.now);
-        if let Some(wall) = self.wall_of_quorum {
-            self.timestamps.rise_to_wall(self.now.mono, wall);
-        }
         let next = self.timestamps.next(self.clock, self.now);
-        let stamp = if self.marks { next.first_marked(1) } else { next };
+        let stamp = if self.timestamps.marks { next.first_marked(1) } else { next };
         self.clock.raise(stamp);
         Entry { stamp, body }
     }

@@ -88,6 +88,7 @@ impl<S: StateMachine> Replica<S> {
             }
             raft::Message::VoteReply { .. } if !self.raft.has_liars() => {
                 self.timestamps.note_vote(from, header.bare);
+                self.prepare_to_lead(now);
             }
             // The word leaves before the vote, because the first entry of the new leader sets the clocks of its followers.
             raft::Message::PreVote { last, .. } | raft::Message::Vote { last, .. }
@@ -120,6 +121,7 @@ impl<S: StateMachine> Replica<S> {
         let (before, input) = (raft.incoming(), raft::Input::Message { from, message: *message });
         raft.take_slow_path(raft_out.now, input, &mut raft_out)?;
         self.match_log();
+        self.ask_for_time(now, out);
         self.receive_chunk(now, before, chunk, out)
     }
 
@@ -141,14 +143,17 @@ impl<S: StateMachine> Replica<S> {
         let mut index = prev.index;
         let mut admitted = 0_u32;
         let commit = if self.raft.has_liars() { Index::ZERO } else { commit };
-        let latest = self.latest_stamp(now);
+        let reached = self.timestamps.steady.read(now.mono);
         self.from_raft.refusing = None;
         for entry in entries {
             index = index.next();
             if index > end || entry.stamp <= last_stamp {
                 break;
             }
-            if index > commit && entry.stamp > latest {
+            if index > commit
+                && entry.stamp.time() > reached
+                && entry.stamp > self.latest_stamp(now)
+            {
                 out.event(Event::StampTooEarly { index });
                 self.timestamps.steady.questions.ask();
                 self.from_raft.refusing = core::num::NonZeroU64::new(term.number());

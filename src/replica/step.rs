@@ -128,8 +128,12 @@ impl<S: StateMachine> Replica<S> {
 
     #[inline(never)]
     fn tick<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) -> Result<(), Refused> {
+        if self.raft.leader().is_none() {
+            self.prepare_to_lead(now);
+        }
         self.step_raft(now, raft::Input::Tick, Source::Nothing, out)?;
         self.follow_wall(self.monotonic(now));
+        self.ask_for_time(now, out);
         self.propose_own(now, out)
     }
 
@@ -165,10 +169,7 @@ impl<S: StateMachine> Replica<S> {
         if now.mono < forward.mono {
             self.raft.clock_went_back(forward.mono);
         }
-        let may_rise = self.raft.leader().is_none() && !self.raft.has_liars() && self.is_idle();
         let out = RaftOutbox {
-            wall_of_quorum: if may_rise { self.wall_of_quorum(forward) } else { None },
-            marks: self.marks(),
             window: &mut self.window,
             clock: &mut self.clock,
             timestamps: &mut self.timestamps,
@@ -214,7 +215,9 @@ impl<S: StateMachine> Replica<S> {
         }
         self.due_at = self.next_due(now);
         self.watch_size(out);
-        self.ask_for_time(now, out);
+        if S::MEASURES_TIME {
+            self.ask_for_time(now, out);
+        }
     }
 
     /// Stops for good, and reports it to clients whose requests or reads wait. (If Raft itself stops, it does

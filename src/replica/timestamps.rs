@@ -33,12 +33,17 @@ use crate::time::{Instant, Now, Span, Wall};
 /// For so many election timeouts the wall clock in a word counts. It may have been corrected since.
 const FRESH: u64 = 8;
 
+/// Above this there is room for the timestamps of any batch.
+const LAST_STAMP: Stamp = Stamp::at_millis((1 << 48) - (1 << 20));
+
 /// The group's time, as this member knows it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Timestamps {
     pub(super) steady: SteadyClock,
     /// The time that the leader has told, or among liars `f + 1` members.
     pub(super) vouched: Reading,
+    /// Whether this member marks its timestamps. Among liars no program believes a mark.
+    pub(super) marks: bool,
     /// The members that have sent a word.
     speakers: Members,
     /// The voters that send none.
@@ -49,10 +54,11 @@ pub(super) struct Timestamps {
 }
 
 impl Timestamps {
-    pub(super) const fn new(max_offset: Span) -> Self {
+    pub(super) const fn new(max_offset: Span, measures_time: bool) -> Self {
         Self {
             steady: SteadyClock::new(max_offset, Stamp::ZERO),
             vouched: Reading::NONE,
+            marks: measures_time,
             speakers: Members::NONE,
             older: Members::NONE,
             walls: Map::new(),
@@ -67,7 +73,7 @@ impl Timestamps {
     }
 
     /// Rises to a wall clock. The log must measure nothing.
-    pub(super) fn rise_to_wall(&mut self, now: Instant, wall: Wall) {
+    fn rise_to_wall(&mut self, now: Instant, wall: Wall) {
         self.steady.rise(now, self.steady.reach(Now::both(now, wall), true));
     }
 
@@ -141,22 +147,22 @@ impl<S: StateMachine> Replica<S> {
         Now { mono: now.mono.max(self.now), wall: now.wall }
     }
 
-    /// Whether this member marks its timestamps. Among liars no program believes a mark.
-    #[inline]
-    pub(super) fn marks(&self) -> bool {
-        S::MEASURES_TIME && !self.raft.has_liars()
-    }
-
     /// Makes the timestamps of so many entries, and returns the first.
     #[inline]
     pub(super) fn stamps(&mut self, now: Now, count: u64) -> Result<Stamp, hlc::Error> {
         let now = self.monotonic(now);
-        if self.clock.last().plus(count).after(Span::millis(1)) == Stamp::MAX {
+        if self.clock.last() >= LAST_STAMP {
             return Err(hlc::Error::Exhausted);
         }
+        let time = self.timestamps.steady.usual_time(now).unwrap_or_else(|| self.unusual_time(now));
+        let next = self.clock.last().plus(1).max(Stamp::at(time));
+        Ok(if S::MEASURES_TIME && self.timestamps.marks { next.first_marked(count) } else { next })
+    }
+
+    #[inline(never)]
+    fn unusual_time(&mut self, now: Now) -> Wall {
         self.follow_wall(now);
-        let next = self.timestamps.next(&self.clock, now);
-        Ok(if self.marks() { next.first_marked(count) } else { next })
+        self.timestamps.steady.stamping_time(now)
     }
 
     /// The timestamp with which the log ends.
@@ -173,7 +179,7 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// The highest timestamp that this member accepts in an entry that is not known to be committed.
-    #[inline]
+    #[inline(never)]
     pub(crate) fn latest_stamp(&self, now: Now) -> Stamp {
         let Timestamps { steady, vouched, .. } = &self.timestamps;
         let reached = steady.read(now.mono).max(vouched.read(now.mono));
@@ -198,6 +204,19 @@ impl<S: StateMachine> Replica<S> {
     #[inline]
     pub(super) fn is_behind_wall(&self, now: Now) -> bool {
         now.wall.is_some_and(|it| it > self.timestamps.steady.read(now.mono))
+    }
+
+    /// Lets a member rise that may be elected in this step, so that its first entry has the time of the wall clocks.
+    #[cold]
+    pub(super) fn prepare_to_lead(&mut self, now: Now) {
+        let now = self.monotonic(now);
+        let is_alone = self.raft.configuration().voters().len() == 1;
+        let may_rise = (self.raft.leads_or_campaigns() || is_alone)
+            && !self.raft.has_liars()
+            && self.is_idle();
+        if let Some(wall) = self.wall_of_quorum(now).filter(|_| may_rise) {
+            self.timestamps.rise_to_wall(now.mono, wall);
+        }
     }
 
     #[inline(never)]

@@ -126,7 +126,8 @@ pub(crate) fn wall_of(now: Now) -> Option<Wall> {
 pub(crate) struct SteadyClock {
     reading: Reading,
     max_offset: Span,
-    has_liars: bool,
+    /// How far the clock may be ahead of the timestamp of a new entry.
+    slack: Span,
     /// The milliseconds that clamps have taken from the clock, and that nothing has given back.
     lost: u32,
     pub(crate) questions: Questions,
@@ -135,28 +136,26 @@ pub(crate) struct SteadyClock {
 impl SteadyClock {
     pub(crate) const fn new(max_offset: Span, last: Stamp) -> Self {
         let reading = Reading::waiting(last.time());
-        Self { reading, max_offset, has_liars: false, lost: 0, questions: Questions::AT_START }
+        Self { reading, max_offset, slack: max_offset, lost: 0, questions: Questions::AT_START }
     }
 
     /// The same clock in a group whose members may lie. There others check each timestamp, so it needs more room below the clock.
     pub(crate) const fn among_liars(self) -> Self {
-        Self { has_liars: true, ..self }
+        Self { slack: self.max_offset.times(2), ..self }
     }
 
     pub(crate) const fn max_offset(&self) -> Span {
         self.max_offset
     }
 
-    /// How far the clock may be ahead of the timestamp of a new entry.
-    #[inline]
     pub(crate) const fn slack(&self) -> Span {
-        if self.has_liars { self.max_offset.times(2) } else { self.max_offset }
+        self.slack
     }
 
     /// How far the clock usually is ahead of the wall clock, and of the timestamps.
     #[inline]
     pub(crate) const fn headroom(&self) -> Span {
-        self.slack().divided(2)
+        self.slack.divided(2)
     }
 
     /// A smaller difference between two clocks is not worth a word.
@@ -181,9 +180,17 @@ impl SteadyClock {
     /// ahead of its leader would end that leader's grants early.
     #[inline]
     pub(crate) fn clamp(&mut self, now: Now, first: Stamp, last: Stamp, age: Span) {
+        let is_within = |time: Wall| last.time() <= time && time.since(first.time()) <= self.slack;
+        if !self.read_if_slewed(now.mono).is_some_and(is_within) {
+            self.clamp_in_full(now, first, last, age);
+        }
+    }
+
+    #[inline(never)]
+    fn clamp_in_full(&mut self, now: Now, first: Stamp, last: Stamp, age: Span) {
         self.slew(now);
         let time = self.read(now.mono);
-        let highest = first.time().after(self.slack().plus(ROUNDING).plus(age));
+        let highest = first.time().after(self.slack.plus(ROUNDING).plus(age));
         let clamped = time.min(highest).max(last.time());
         if clamped != time {
             self.move_by_entry(now.mono, time, clamped);
@@ -191,7 +198,6 @@ impl SteadyClock {
     }
 
     /// An entry that moves the clock far may be an old one, so the member asks for the time.
-    #[inline(never)]
     fn move_by_entry(&mut self, now: Instant, from: Wall, to: Wall) {
         if from.distance(to) > self.tolerance() {
             self.questions.ask();
@@ -228,10 +234,16 @@ impl SteadyClock {
     /// Lets the clock run, and brings it a little nearer to the wall clock.
     #[inline]
     pub(crate) fn slew(&mut self, now: Now) {
-        let at = self.reading.at;
-        if now.mono < at || now.mono >= at.after(BETWEEN_SLEWS) {
+        if self.read_if_slewed(now.mono).is_none() {
             self.slew_now(now);
         }
+    }
+
+    /// The time, if the clock runs and no slew is due.
+    #[inline]
+    fn read_if_slewed(&self, now: Instant) -> Option<Wall> {
+        let Reading { time, at } = self.reading;
+        (now >= at && now.since(at) < BETWEEN_SLEWS).then(|| time.after(now.since(at)))
     }
 
     #[inline(never)]
@@ -247,9 +259,22 @@ impl SteadyClock {
     /// The time of the next timestamp. It is the wall clock if that is near, and never above the steady clock.
     #[inline]
     pub(crate) fn stamping_time(&self, now: Now) -> Wall {
-        let latest = self.read(now.mono).before(self.headroom().minus(self.tolerance()));
+        let latest = self.read(now.mono).before(self.room_for_checks());
         let earliest = latest.before(self.max_offset);
         now.wall.map_or(latest, |it| it.min(latest).max(earliest))
+    }
+
+    /// The wall clock, if it is the time of the next timestamp and no slew is due. That is the usual case, and quick to see.
+    #[inline]
+    pub(crate) fn usual_time(&self, now: Now) -> Option<Wall> {
+        let latest = self.read_if_slewed(now.mono)?.before(self.room_for_checks());
+        now.wall.filter(|it| *it <= latest && latest.since(*it) <= self.max_offset)
+    }
+
+    /// How far timestamps stay below the clock at least, so that others accept them.
+    #[inline]
+    const fn room_for_checks(&self) -> Span {
+        self.slack.minus(self.max_offset).divided(2)
     }
 
     /// Whether timestamps follow this member's wall clock.
