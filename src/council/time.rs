@@ -207,6 +207,7 @@ impl<S: StateMachine> Council<S> {
             me: config.me,
             members: config.members,
             last: log_ending_at(self.executed),
+            is_measuring,
             is_idle: !is_measuring,
             pause: config.resend,
         };
@@ -215,7 +216,7 @@ impl<S: StateMachine> Council<S> {
         words.follow(now, steady, &own);
         // An idle group is silent.
         if has_requests {
-            steady.questions.ask_while(now.mono, !steady.follows_wall(now));
+            steady.questions.ask_while(now.mono, steady.is_far_from_wall(now));
         }
         if self.pbft.waits_for_clock() {
             steady.questions.ask();
@@ -223,7 +224,7 @@ impl<S: StateMachine> Council<S> {
         if self.pbft.leads() && has_requests && !steady.questions.is_awaited() {
             words.fall_back(now.mono, steady, &own, self.pbft.stamped().max(self.at.stamp));
         }
-        if words.is_time_withheld(now.mono, steady, is_measuring) {
+        if words.is_time_withheld(now.mono, steady, &own) {
             self.pbft.end_turn();
         }
         let to = own.members.without(own.me);

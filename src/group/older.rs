@@ -125,16 +125,14 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         Some(HeldBack { epoch: self.opening().epoch, wall, by, reason })
     }
 
-    /// The question names the end of this member's log, because an answer counts only for that log.
     pub(super) fn ask_older_programs<X: Outbox<Output> + ?Sized>(
         &self,
         to: Members,
         out: &mut GroupOutbox<'_, X>,
     ) {
         if self.older.may_ask && self.may_have_older_programs() {
-            let wall = self.replica.raft().log().last().index.number();
             let epoch = self.opening().epoch;
-            let word = HeldBack { epoch, wall, by: SENDS_WORDS, reason: Reason::Question };
+            let word = HeldBack { epoch, wall: 0, by: SENDS_WORDS, reason: Reason::Question };
             out.out.push(Output::HeldBack { to, word });
         }
     }
@@ -165,9 +163,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                     out.out.push(Output::HeldBack { to: Members::only(from), word });
                 }
             }
-            Reason::Answer(asked)
-                if asked == last.index.number() && word.epoch >= last.term.epoch() =>
-            {
+            // Such a program has one time for a whole epoch, whatever its log.
+            Reason::Answer(_) if word.epoch >= last.term.epoch() => {
                 let time = Stamp::at_millis(word.wall.saturating_sub(word.by)).time();
                 let time = time.after(self.replica.steady_clock().headroom());
                 let word = Word { last, time, wall: None, is_question: false };
@@ -187,7 +184,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let at_start = self.older.held_back.take_if(|_| knows_rules && is_current);
         let held_back = if self.replica.is_idle() { Some(Span::ZERO) } else { at_start };
         let Some((wall, by)) = steady::wall_of(now).zip(held_back).filter(|_| is_alone) else {
-            return false;
+            return is_alone && !self.replica.is_measuring();
         };
         let clock = self.replica.steady_clock_mut();
         clock.rise(now.mono, wall.before(by).after(clock.headroom()));

@@ -1,15 +1,15 @@
 //! How the hybrid keeps the rule of the [steady clock](crate::steady).
 //!
 //! - A follower accepts an entry only if its clock has reached the timestamp, or `f + 1` words of its epoch have. So a lying leader
-//!   ends no lease early.
+//!   ends no lease early. While nothing is measured, the follower's wall clock counts too.
 //! - An opening takes its time from the members' reports, and not from the council's primary: `Charter::time`.
 //! - Normal entries and openings both clamp the clock.
 //! - If the members are far behind their wall clocks and measure nothing, the leader takes no request until they have risen. They can do
 //!   that only when their logs are applied.
 //! - A leader can make leases longer by timestamps that are behind. A member that loses time in this way wishes for another leader.
 //!
-//! A member asks the others for the time after a start, after an entry that it has refused or that has moved its clock, and while its
-//! wall clock differs from the group's time. Otherwise it sends no words.
+//! A member asks the others for the time after a start, after an entry that it has refused, after one that has moved its clock while something is
+//! measured, and while its wall clock is far from the group's time. Otherwise it sends no words.
 
 use super::outbox::GroupOutbox;
 use super::{Command, Group, HashFunction, Input, Output};
@@ -32,6 +32,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             me: self.me(),
             members: self.decided.members(),
             last: self.replica.raft().log().last(),
+            is_measuring: self.replica.is_measuring(),
             is_idle: self.replica.is_idle(),
             pause: self.replica.raft().config().heartbeat,
         }
@@ -80,7 +81,6 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let leads = raft.leads();
         let gives_stamps = raft.leads_or_campaigns();
         let may_ask = !raft.is_quiesced() && !follows_wall;
-        let is_measuring = self.replica.is_measuring();
         let last = self.replica.clock().last();
 
         let clock = self.replica.steady_clock_mut();
@@ -88,13 +88,13 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if gives_stamps && self.words.are_settled(now.mono, &own) {
             self.words.fall_back(now.mono, clock, &own, last);
         }
-        let differs = !clock.follows_wall(now);
+        let differs = clock.is_far_from_wall(now);
         clock.questions.ask_while(now.mono, differs && may_ask);
-        self.drains_log = !is_measuring && self.words.are_behind(now, clock, &own);
+        self.drains_log = !own.is_measuring && self.words.are_behind(now, clock, &own);
         if self.drains_log && leads {
             clock.questions.ask();
         }
-        let is_withheld = self.words.is_time_withheld(now.mono, clock, is_measuring);
+        let is_withheld = self.words.is_time_withheld(now.mono, clock, &own);
         let word = self.words.speak(now, clock, &own);
 
         if is_withheld {

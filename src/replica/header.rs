@@ -26,7 +26,7 @@ pub struct Header {
     /// of its clock.
     pub early: bool,
     /// The entries themselves are left out, and only Raft's message is sent, because the receivers are
-    /// witnesses. With a vote: the sender tells the time, which programs up to version 0.1.2 do not.
+    /// witnesses. With the reply to a pre-vote: the sender tells the time, which programs up to version 0.1.2 do not.
     pub bare: bool,
 }
 

@@ -73,8 +73,8 @@ impl<S: StateMachine, X: Outbox<Output> + ?Sized> Outbox<raft::Output> for RaftO
                 let bare = if brings_entries { to.shared(self.witnesses) } else { Members::NONE };
                 let to = to.minus(bare);
                 if !to.is_empty() {
-                    let is_vote = matches!(message, raft::Message::VoteReply { .. });
-                    let header = Header { message, early, bare: is_vote };
+                    let is_pre_vote = matches!(message, raft::Message::PreVoteReply { .. });
+                    let header = Header { message, early, bare: is_pre_vote };
                     self.out.push(Output::Send { to, header });
                 }
                 if !bare.is_empty() {

@@ -86,8 +86,11 @@ impl<S: StateMachine> Replica<S> {
                 let others = self.refused_by.without(from);
                 self.refused_by = if header.early { others.with(from) } else { others };
             }
+            raft::Message::PreVoteReply { .. } if !self.raft.has_liars() => {
+                self.timestamps.note_program(from, header.bare);
+            }
             raft::Message::VoteReply { .. } if !self.raft.has_liars() => {
-                self.timestamps.note_vote(from, header.bare);
+                self.timestamps.note_vote(from);
                 self.prepare_to_lead(now);
             }
             // The word leaves before the vote, because the first entry of the new leader sets the clocks of its followers.
@@ -152,7 +155,7 @@ impl<S: StateMachine> Replica<S> {
             }
             if index > commit
                 && entry.stamp.time() > reached
-                && entry.stamp > self.latest_stamp(now)
+                && !self.accepts_stamp(now, entry.stamp)
             {
                 out.event(Event::StampTooEarly { index });
                 self.timestamps.steady.questions.ask();

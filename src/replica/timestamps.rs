@@ -14,7 +14,7 @@
 //! - A follower refuses an uncommitted entry that is ahead of both its clocks, until its leader has sent a word. A leader steps down if
 //!   the members that refuse its entries and send no words leave it no quorum.
 //! - Such a voter counts as agreeing with the leader's wall clock, because it checks that itself. A newer one sets [`Header::bare`](super::Header::bare)
-//!   in its vote.
+//!   in its reply to the pre-vote, in case its words are lost.
 //! - A leader *marks* its timestamps, by the highest bit of the counter. Version 0.1.2 then goes on from them, and not from its wall clock.
 
 use super::raft_outbox::Source;
@@ -44,10 +44,10 @@ pub(super) struct Timestamps {
     pub(super) vouched: Reading,
     /// Whether this member marks its timestamps. Among liars no program believes a mark.
     pub(super) marks: bool,
-    /// The members that have sent a word.
+    /// The members that send words.
     speakers: Members,
-    /// The voters that send none.
-    older: Members,
+    /// The members that have answered a request for a vote.
+    voters: Members,
     /// The wall clocks in recent words, and when the first of them came.
     walls: Map<Slot, Option<Reading>, { MOST.members }>,
     walls_at: Instant,
@@ -60,7 +60,7 @@ impl Timestamps {
             vouched: Reading::NONE,
             marks: measures_time,
             speakers: Members::NONE,
-            older: Members::NONE,
+            voters: Members::NONE,
             walls: Map::new(),
             walls_at: Instant::ORIGIN,
         }
@@ -77,19 +77,14 @@ impl Timestamps {
         self.steady.rise(now, self.steady.reach(Now::both(now, wall), true));
     }
 
-    /// Notes that a member sends words.
-    pub(super) const fn note_speaker(&mut self, from: Slot) {
-        self.speakers = self.speakers.with(from);
-        self.older = self.older.without(from);
+    /// Notes whether a member sends words.
+    pub(super) const fn note_program(&mut self, from: Slot, sends_words: bool) {
+        let others = self.speakers.without(from);
+        self.speakers = if sends_words { others.with(from) } else { others };
     }
 
-    pub(super) const fn note_vote(&mut self, from: Slot, sends_words: bool) {
-        if sends_words {
-            self.note_speaker(from);
-        } else {
-            self.speakers = self.speakers.without(from);
-            self.older = self.older.with(from);
-        }
+    pub(super) const fn note_vote(&mut self, from: Slot) {
+        self.voters = self.voters.with(from);
     }
 }
 
@@ -178,17 +173,26 @@ impl<S: StateMachine> Replica<S> {
         self.timestamps.steady.start(last);
     }
 
-    /// The highest timestamp that this member accepts in an entry that is not known to be committed.
-    #[inline(never)]
-    pub(crate) fn latest_stamp(&self, now: Now) -> Stamp {
+    /// Whether this member's clock has reached a timestamp, or another member has vouched for that.
+    pub(crate) fn has_reached(&self, now: Instant, stamp: Stamp) -> bool {
         let Timestamps { steady, vouched, .. } = &self.timestamps;
-        let reached = steady.read(now.mono).max(vouched.read(now.mono));
-        let latest = match now.wall {
-            _ if self.raft.has_liars() => reached,
-            Some(wall) => wall.max(reached).after(steady.max_offset()),
-            None => return Stamp::MAX,
-        };
-        Stamp::at(latest).plus(u16::MAX.into())
+        stamp.time() <= steady.read(now).max(vouched.read(now))
+    }
+
+    /// Whether this member accepts the timestamp of a leader's entry that is not known to be committed.
+    ///
+    /// Among liars the check protects what the openings have begun to measure. The member has applied those. So while its state measures
+    /// nothing, its wall clock suffices, and late entries cost no words.
+    #[inline(never)]
+    pub(super) fn accepts_stamp(&self, now: Now, stamp: Stamp) -> bool {
+        let max_offset = self.timestamps.steady.max_offset();
+        let is_near_wall = |wall: Wall| stamp.time() <= wall.after(max_offset);
+        if self.raft.has_liars() {
+            self.has_reached(now.mono, stamp)
+                || (!self.is_measuring() && steady::wall_of(now).is_some_and(is_near_wall))
+        } else {
+            now.wall.is_none_or(is_near_wall) || self.has_reached(now.mono.after(max_offset), stamp)
+        }
     }
 
     /// Slews the steady clock. That of a leader rises to the wall clocks if it may.
@@ -255,7 +259,8 @@ impl<S: StateMachine> Replica<S> {
     /// What the wall clocks of a quorum have reached. That is this member's own if it is near, because words take time.
     #[inline(never)]
     pub(super) fn wall_of_quorum(&self, now: Now) -> Option<Wall> {
-        let Timestamps { older, walls, .. } = &self.timestamps;
+        let Timestamps { speakers, voters, walls, .. } = &self.timestamps;
+        let older = voters.minus(*speakers);
         let own = steady::wall_of(now);
         let all = || {
             let heard = walls.iter().filter(|_| self.are_walls_fresh(now.mono));

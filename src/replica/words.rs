@@ -70,7 +70,7 @@ impl<S: StateMachine> Replica<S> {
         }
         let now = self.monotonic(now);
         let counts = steady::contains(word.last, self.raft.log().last());
-        self.timestamps.note_speaker(from);
+        self.timestamps.note_program(from, true);
         if counts {
             self.timestamps.steady.rise(now.mono, word.time);
         }

@@ -199,8 +199,8 @@ impl SteadyClock {
 
     /// An entry that moves the clock far may be an old one, so the member asks for the time.
     fn move_by_entry(&mut self, now: Instant, from: Wall, to: Wall) {
-        if from.distance(to) > self.tolerance() {
-            self.questions.ask();
+        if from.distance(to) > self.max_offset {
+            self.questions.ask_if_measuring();
         }
         self.lost = self.lost.saturating_add(millis_of(from.since(to)));
         self.forgive(to.since(from));
@@ -277,9 +277,9 @@ impl SteadyClock {
         self.slack.minus(self.max_offset).divided(2)
     }
 
-    /// Whether timestamps follow this member's wall clock.
-    pub(crate) fn follows_wall(&self, now: Now) -> bool {
-        now.wall == Some(self.stamping_time(now))
+    /// Whether this member has no wall clock that is near enough to keep the steady clocks together.
+    pub(crate) fn is_far_from_wall(&self, now: Now) -> bool {
+        now.wall.is_none_or(|it| it.distance(self.stamping_time(now)) > self.max_offset.times(2))
     }
 
     fn forgive(&mut self, time: Span) {

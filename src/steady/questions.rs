@@ -15,17 +15,38 @@ pub(crate) struct Questions {
     attempts: Option<u8>,
     last_at: Instant,
     had_reason: bool,
+    /// Whether the question matters only while something is measured.
+    is_for_measuring: bool,
     /// Whether a question has ended since the clock was started.
     is_told: bool,
 }
 
 impl Questions {
-    pub(super) const AT_START: Self =
-        Self { attempts: Some(0), last_at: Instant::ORIGIN, had_reason: false, is_told: false };
+    pub(super) const AT_START: Self = Self {
+        attempts: Some(0),
+        last_at: Instant::ORIGIN,
+        had_reason: false,
+        is_for_measuring: false,
+        is_told: false,
+    };
 
     /// Begins a question, or shortens the pause of the present one.
     pub(crate) fn ask(&mut self) {
         self.attempts = Some(self.attempts.map_or(0, |it| it.min(1)));
+        self.is_for_measuring = false;
+    }
+
+    /// Begins a question for the case that something is measured. It shortens no pause, because entries are often late under overload.
+    pub(super) fn ask_if_measuring(&mut self) {
+        if !self.is_open() {
+            self.ask();
+            self.is_for_measuring = true;
+        }
+    }
+
+    /// Nothing is measured.
+    pub(super) fn drop_needless(&mut self) {
+        self.attempts.take_if(|_| self.is_for_measuring);
     }
 
     /// Asks when a reason begins, and rarely while it lasts.

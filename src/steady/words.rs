@@ -27,6 +27,8 @@ pub(crate) struct Listener {
     pub(crate) me: Slot,
     pub(crate) members: Members,
     pub(crate) last: EntryId,
+    /// Whether its state measures something.
+    pub(crate) is_measuring: bool,
     /// Whether its whole log is applied, and measures nothing.
     pub(crate) is_idle: bool,
     /// The time between its first two questions.
@@ -112,6 +114,9 @@ impl Words {
     /// Lets the clock follow the words, and ends the question once `n - f` members have spoken.
     pub(crate) fn follow(&mut self, now: Now, clock: &mut SteadyClock, own: &Listener) {
         clock.slew(now);
+        if !own.is_measuring {
+            clock.questions.drop_needless();
+        }
         let counts = |it: &Heard| it.is_fresh(now.mono) && contains(it.last, own.last);
         if let Some(time) = self.reached(now.mono, own, clock.reach(now, own.is_idle), counts) {
             self.owes |= clock.rise(now.mono, time);
@@ -156,10 +161,11 @@ impl Words {
         &mut self,
         now: Instant,
         clock: &mut SteadyClock,
-        is_measuring: bool,
+        own: &Listener,
     ) -> bool {
-        let is_withheld = is_measuring && !clock.questions.is_awaited() && clock.lost > MOST_LOST;
-        if is_withheld || !is_measuring {
+        let is_withheld =
+            own.is_measuring && !clock.questions.is_awaited() && clock.lost > MOST_LOST;
+        if is_withheld || !own.is_measuring {
             clock.lost = 0;
         }
         let forgiven = now.since(self.forgiven_until).divided(FORGIVEN);

@@ -8,7 +8,7 @@ use quorate::id::Index;
 use quorate::time::Now;
 
 #[derive(Default)]
-pub(super) struct WallClock {
+pub(super) struct Comparison {
     clocks: Clocks,
     /// The last position that was executed at the last look.
     executed: Index,

@@ -89,7 +89,7 @@ pub struct Member<S: Service> {
     mismatches: Vec<Line>,
     dropped: application::Dropped,
     health: health::Health,
-    wall: clock::WallClock,
+    wall: clock::Comparison,
     /// How long writes take.
     syncs: Arc<Durations>,
 }
@@ -123,7 +123,7 @@ impl<S: Service> Member<S> {
             mismatches: Vec::new(),
             dropped: application::Dropped::default(),
             health: health::Health::default(),
-            wall: clock::WallClock::default(),
+            wall: clock::Comparison::default(),
             syncs,
         }
     }
