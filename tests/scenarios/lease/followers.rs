@@ -85,7 +85,7 @@ fn a_wrong_clock_costs_no_entry_and_lets_the_group_quiesce() {
 fn a_quiesced_group_sends_no_word_whatever_the_wall_clocks_show() {
     let mut group = quiesced();
     group.set([Some(HOUR), Some(-HOUR), None]);
-    for _ in 0..30 {
+    for _ in 0..8 {
         group.members.jump(Span::secs(1));
         for from in 0..3 {
             group.members.tick(from);

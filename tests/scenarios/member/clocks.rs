@@ -27,9 +27,13 @@ macro_rules! in_each_mode {
     };
 }
 
+/// Each election and each epoch would add a grace period.
+fn table() -> Table {
+    Table::new(lease::Config { grace: Span::ZERO, ..lease::Config::default() }, SMALL)
+}
+
 fn leases<M: Leasing>() -> Sandbox<M> {
-    let table = Table::new(lease::Config::default(), SMALL);
-    let mut group = Sandbox::new(&Sandbox::<M>::config(4), table, 1).unwrap();
+    let mut group = Sandbox::new(&Sandbox::<M>::config(4), table(), 1).unwrap();
     group.run(Span::secs(5));
     group
 }
@@ -179,16 +183,16 @@ fn one_wrong_clock_moves_no_timestamp_and_its_member_says_so() {
 #[test]
 fn frequent_critical_commands_make_no_lease_longer() {
     for latency in [Span::ZERO, Span::millis(75)] {
-        let table = Table::new(lease::Config::default(), SMALL);
         let config = Sandbox::<Mixed>::config(4).with_election_timeout(Span::secs(1));
-        let group = &mut Sandbox::<Mixed>::new(&config, table, 1).unwrap();
+        let group = &mut Sandbox::<Mixed>::new(&config, table(), 1).unwrap();
         group.hosts.iter_mut().for_each(|it| it.link = Link { latency, ..Link::IDEAL });
         group.run(Span::secs(10));
         assert!(is_granted(group, Request::Critical, "ann"));
         let granted = group.now.mono;
-        while group.members().all(|it| !it.state().is_empty()) {
+        while group.members().any(|it| !it.state().is_empty()) {
             assert!(group.now.mono.since(granted) < Span::secs(63), "with {latency:?}");
             group.ask(0, &Request::Critical(lease::Command::Expire)).unwrap();
         }
+        assert!(group.now.mono.since(granted) > Span::secs(59), "with {latency:?}");
     }
 }
