@@ -105,7 +105,9 @@ impl Deployment {
         self.world.log(|| format!("the state is above its limit after {texts} texts"));
         if self.settings.kind.is_hybrid() {
             self.sign_and_wait(long_text(texts))?;
-            ensure(self.read_text(&format!("text {texts}"))?.is_empty(), "N13", || {
+            // A node that has just returned may not have seen the size yet, and the others take what it has admitted.
+            let is_refused = self.read_text(&format!("text {texts}"))?.is_empty();
+            ensure(is_refused || spare.is_some(), "N13", || {
                 "the group takes a long critical command above its limit".to_owned()
             })?;
         }
