@@ -85,7 +85,6 @@ pub mod replica;
 pub mod rng;
 pub mod rules;
 pub mod state_machine;
-mod steady;
 pub mod time;
 mod unfit;
 

@@ -5,7 +5,6 @@
 
 mod leases;
 mod stamps;
-mod steady;
 mod timed_net;
 
 use super::*;

@@ -4,7 +4,6 @@ use super::encoded::{Command, Encoded};
 use super::growth::Trials;
 use super::mode::Context;
 use super::requests::{Caller, Reply};
-use super::wall_clock::WallClockWatch;
 use super::{Mode, Output, State};
 use crate::bounded::{List, Ring};
 use crate::id::{ClientId, Index};
@@ -28,7 +27,6 @@ pub(super) struct Waiting {
     next_read: u64,
     reads: Ring<(Read, u64), { MOST.window }>,
     pub(super) trials: Trials,
-    pub(super) wall_clock: WallClockWatch,
 }
 
 impl Waiting {

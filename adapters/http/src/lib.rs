@@ -55,7 +55,6 @@ mod peer;
 mod room;
 mod server;
 mod shared;
-mod time;
 mod waiting;
 
 /// What [`serve`] takes.

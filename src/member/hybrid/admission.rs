@@ -1,6 +1,7 @@
 //! When a member begins to take part, and when one that was removed may stop.
 //!
-//! A change of the members replaces only the council. A removed member serves the others until a quorum holds the opening.
+//! - A change of the members replaces only the council. A removed member serves the others until a quorum holds the opening.
+//! - Every start counts as a reboot, so the wall clock never says how long a member was down.
 
 use super::messages::Topic;
 use super::{Hybrid, Phase};

@@ -2,7 +2,6 @@
 
 mod changes;
 mod clients;
-mod clocks;
 mod files;
 mod founding;
 mod fuzz;

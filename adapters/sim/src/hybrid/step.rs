@@ -213,12 +213,7 @@ impl HybridGroup {
         }
         let effects = self.encode(at, &out.outputs, asked)?;
         if is_correct {
-            let member = &self.all[at];
-            if let Some(process) = &member.process {
-                let now = member.clocks.show(self.world.now);
-                self.oracle.shows_time(self.world.now, &process.group, now);
-            }
-            self.oracle.stepped(member)?;
+            self.oracle.stepped(&self.all[at])?;
         }
         self.perform(at, effects)?;
         Ok(result)

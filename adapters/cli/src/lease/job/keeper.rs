@@ -3,7 +3,6 @@
 use super::timing::Timing;
 use crate::lease::holding::{Acquisition, Held, Stop};
 use crate::lease::requests::Requests;
-use crate::lease::time::GroupTime;
 use crate::lease::{refusal, released};
 use crate::threads::boxed;
 use crate::verdict::{Failure, Verdict};
@@ -64,11 +63,7 @@ fn keep(
                 held = renewed;
                 (News::Held(held), Timing::of(held, grace).renew_at())
             }
-            // The news must not wait for a question about the time.
-            Ok(Err(refused)) => (
-                News::Lost(refusal(scope, Some(token), &refused, &GroupTime::default())),
-                Duration::MAX,
-            ),
+            Ok(Err(refused)) => (News::Lost(refusal(scope, Some(token), &refused)), Duration::MAX),
             Err(failure) => (News::Unrenewed(failure), Timing::of(held, grace).retry_at()),
         };
         tell(news);

@@ -1,7 +1,6 @@
 //! The core's [`CouncilMember`] with our keys, packets and records.
 
 mod application;
-mod clock;
 mod effects;
 mod health;
 mod input;
@@ -89,7 +88,6 @@ pub struct Member<S: Service> {
     mismatches: Vec<Line>,
     dropped: application::Dropped,
     health: health::Health,
-    wall: clock::Comparison,
     /// How long writes take.
     syncs: Arc<Durations>,
 }
@@ -123,7 +121,6 @@ impl<S: Service> Member<S> {
             mismatches: Vec::new(),
             dropped: application::Dropped::default(),
             health: health::Health::default(),
-            wall: clock::Comparison::default(),
             syncs,
         }
     }

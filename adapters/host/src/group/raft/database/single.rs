@@ -134,8 +134,7 @@ impl<D: Database> Core<Served<D>> for WithDatabase<D> {
     }
 
     fn errands(&mut self, now: Now) -> Vec<Errand<Served<D>>> {
-        let time = self.machine.replica().time(now);
-        self.database.errands(now.mono, &log_of(&self.machine).at(time))
+        self.database.errands(now.mono, &log_of(&self.machine).at(now))
     }
 
     fn step<X: Outbox<replica::Output>>(
