@@ -25,14 +25,14 @@ const PAUSE: Span = Span::millis(20);
 /// A command that is under way is assumed to grow the state by the longest command and so many bytes.
 const AROUND_COMMAND: usize = 32;
 
-/// The encoding of a state before a trial. The stack of a board has no room for it.
+/// A snapshot of the state before a trial. Without an allocator it holds nothing, because the stack of a board has no room for it.
 type Saved = List<u8, { if IS_INLINE { 0 } else { LONGEST_SNAPSHOT } }>;
 
 /// What the trials of a member have left.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Trials {
     next_at: Instant,
-    /// Whether a trial has changed the state itself, because its clone shares memory with it, and could not take that back.
+    /// Whether a trial has changed the state through a clone that shares its memory, and the member could not undo the change.
     has_spoiled_state: bool,
 }
 
@@ -111,7 +111,7 @@ impl Context<'_> {
         let mut clone = state.clone();
         clone.apply_for(client, at, command);
         let after = size_of_state(&clone);
-        // The way by which the command has reached the state also takes it back.
+        // If the state has changed, the clone shares its memory. Restoring the clone then restores the state too.
         if is_saved && checksum_of(state) != checksum && clone.restore(&saved).is_ok() {
             clone.set_group_version(replica.state().edition().version);
         }
