@@ -16,7 +16,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "No node of {{ $labels.job }} knows a leader"
-          description: "Leases are neither granted nor renewed. Look at the connections between the nodes, their disks and clocks."
+          description: "Leases are neither granted nor renewed. Look at the connections between the nodes, and at their disks."
       - alert: QuorateNoByzantineQuorum
         expr: max by (job) (quorate_ready and (quorate_view or quorate_council_view)) == 0
         for: 1m
@@ -38,7 +38,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Node {{ $labels.instance }} knows no leader in {{ $value }} groups, although their nodes answer"
-          description: "`quorate status --group 0` names them. Look at the disks and the clocks of their nodes."
+          description: "`quorate status --group 0` names them. Look at the disks of their nodes."
       - alert: QuorateTooFewReplicas
         expr: min by (job) (quorate_groups_under_replicated) > 0
         for: 10m
@@ -83,7 +83,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Node {{ $labels.instance }} cannot store, or cannot get a write through"
-          description: "Its /readyz says why: its disk, its clock, or the members that it does not reach."
+          description: "Its /readyz says why: its disk, or the members that it does not reach."
       - alert: QuorateTwoLeaders
         expr: sum by (job) (quorate_is_leader) > 1 or sum by (job) (quorate_groups_led) > max by (job) (quorate_groups) + 1
         for: 1m
@@ -145,10 +145,10 @@ groups:
           summary: "One of 100 commands waits {{ $value | humanizeDuration }} or more at the leader {{ $labels.instance }}"
           description: "Compare quorate_sync_seconds of all nodes, and quorate_follower_lag: a quorum needs fast disks and connections."
       - alert: QuorateClockDifference
-        # If all clocks are equally far ahead, they agree, and the group holds its time back.
-        expr: quorate_clock_ahead_seconds - on (job) group_left min by (job) (quorate_clock_ahead_seconds) > 0.2 or quorate_clock_behind_seconds > 0.2
+        # If all clocks are equally far ahead, they agree, and the group's time is behind after an outage or a restore.
+        expr: quorate_clock_ahead_seconds - on (job) group_left min by (job) (quorate_clock_ahead_seconds) > 1 or quorate_clock_behind_seconds > 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The clock of {{ $labels.instance }} differs from the others by {{ $value | humanizeDuration }}"
-          description: "A follower refuses entries that are more than 250 ms ahead of its clock. Check the time synchronization of the node; if all followers report this, that of the leader."
+          summary: "The clock of {{ $labels.instance }} differs from the group's time by {{ $value | humanizeDuration }}"
+          description: "Writes and leases are not affected. Check the time synchronization of the node. If all nodes report this and their clocks are right, the clocks were ahead earlier."

@@ -79,8 +79,8 @@ pub enum Event {
         /// Why.
         why: Stopped,
     },
-    /// An entry's timestamp is too far ahead of this member's clock. The entry is not acknowledged until the
-    /// clock has caught up.
+    /// An entry's timestamp is too far ahead of this member's time. The entry is not acknowledged until that
+    /// time has caught up, or other members have vouched for the timestamp.
     StampTooEarly {
         /// The index of the entry.
         index: Index,
@@ -173,6 +173,12 @@ pub enum Event {
     /// This member has changes that were taken without a quorum, and the group's document or its snapshot has no room for them. They stay
     /// in this member's files, and are merged once clients have removed enough.
     MergeWaits,
+    /// This member's wall clock has come to differ from the group's time by more than a second. No lease and no command depends on it. If
+    /// only this member says so, correct its clock. All members say so after an outage, until no lease is held.
+    WallClockDiffers {
+        /// By how much.
+        by: Span,
+    },
 }
 
 impl Event {
@@ -209,6 +215,7 @@ impl Event {
             Self::StateFits => 27,
             Self::StatesDiffer { .. } => 28,
             Self::MergeWaits => 29,
+            Self::WallClockDiffers { .. } => 30,
         }
     }
 }

@@ -4,6 +4,9 @@
 //! Demirbas et al., *Logical Physical Clocks*, OPODIS 2014, section 6.2). A new timestamp is `max(wall-clock
 //! time, last timestamp + 1)`. A full counter carries into the milliseconds.
 //!
+//! A group takes its timestamps from a steady clock instead: see [`Replica::time`](crate::replica::Replica::time). What follows is about a
+//! [`Clock`] that is used by itself.
+//!
 //! **State:** the last timestamp, a durable bound, and, on a node without a wall clock, the latest time that
 //! it received from others.
 //!
@@ -120,13 +123,25 @@ impl Stamp {
         Self(self.0.saturating_add(count))
     }
 
-    /// Whether the counter is in its upper half. So a leader says that this time is not that of its wall clock.
-    pub(crate) const fn is_marked(self) -> bool {
+    /// The first timestamp of the millisecond of this time.
+    #[inline]
+    pub(crate) const fn at(time: Wall) -> Self {
+        Self::at_millis(time.as_millis())
+    }
+
+    /// The beginning of its millisecond.
+    #[inline]
+    pub(crate) const fn time(self) -> Wall {
+        Wall::from_micros(self.millis().saturating_mul(1_000))
+    }
+
+    const fn is_marked(self) -> bool {
         self.0 & MARK != 0
     }
 
-    /// The first of `count` consecutive marked timestamps, from this one on.
-    const fn first_marked(self, count: u64) -> Self {
+    /// The first of `count` consecutive timestamps, from this one on, whose counters are in their upper half.
+    #[inline]
+    pub(crate) const fn first_marked(self, count: u64) -> Self {
         let first = if self.is_marked() { self } else { Self::at_millis(self.millis()).plus(MARK) };
         if first.plus(count.saturating_sub(1)).is_marked() {
             first
@@ -291,14 +306,6 @@ impl Clock {
         Ok(first)
     }
 
-    /// As [`stamps`](Clock::stamps), with [marked](Stamp::is_marked) timestamps.
-    #[cold]
-    pub(crate) fn marked_stamps(&mut self, now: Now, count: u64) -> Result<Stamp, Error> {
-        let last = self.clone().stamp(now)?.first_marked(count).previous();
-        let mut next = Self { last, ..self.clone() };
-        next.stamps(now, count).inspect(|_| *self = next)
-    }
-
     /// Observes another node's timestamp: all later timestamps of this clock are above it.
     ///
     /// # Errors
@@ -344,12 +351,13 @@ impl Clock {
         self.last = self.last.max(stamp);
     }
 
-    /// Forgets the timestamps above this one, which must be in use nowhere.
-    pub(crate) fn lower(&mut self, stamp: Stamp) {
-        self.last = self.last.min(stamp);
+    /// Goes on above this timestamp. Those above it must be in use nowhere.
+    pub(crate) const fn set_last(&mut self, stamp: Stamp) {
+        self.last = stamp;
     }
 
     /// Goes on from this timestamp, also without a wall clock. Those above it must be in use nowhere.
+    #[inline]
     pub(crate) fn go_on_from(&mut self, now: Now, stamp: Stamp) {
         self.last = stamp;
         self.received = now.wall.is_none().then_some((stamp.millis(), now.mono));

@@ -85,6 +85,7 @@ pub mod replica;
 pub mod rng;
 pub mod rules;
 pub mod state_machine;
+mod steady;
 pub mod time;
 mod unfit;
 

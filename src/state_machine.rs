@@ -22,7 +22,7 @@ use core::hash::Hash;
 pub struct Position {
     /// The entry's identity. Its index rises by one with every entry and never repeats.
     pub entry: EntryId,
-    /// The leader's clock when it appended the entry. It rises with every entry.
+    /// The group's time when the leader appended the entry. It rises with every entry, and can be far from the wall clocks.
     pub stamp: Stamp,
 }
 
@@ -84,13 +84,13 @@ pub trait StateMachine {
 
     /// Whether the state measures how long something lasts, such as a lease, by the timestamps of entries.
     ///
-    /// If so, a civil clock that is set forward must not make the time between two entries seem longer. While
-    /// [`due`](Self::due) returns a command, timestamps then advance no faster than monotonic time, and follow
-    /// civil time afterwards. A [`Council`](crate::council::Council) always follows civil time, and keeps a lying primary from
-    /// dating commands back or ahead. Leave it false for a state that needs the time of day.
+    /// If so, no wall clock may make the time between two entries seem longer. While [`due`](Self::due) returns a command, timestamps
+    /// then advance with monotonic time, and an outage of all members does not count. They rise to the wall clocks afterwards. A
+    /// [`Council`](crate::council::Council) does that [with a steady clock](crate::council::Council::with_steady_clock).
+    /// Leave it false for a state that needs the time of day.
     const MEASURES_TIME: bool = false;
 
-    /// Whether the state never looks at timestamps. A [`Council`](crate::council::Council) then goes on while the civil clocks are behind
+    /// Whether the state never looks at timestamps. A [`Council`](crate::council::Council) then goes on while the wall clocks are behind
     /// its last timestamp, and accepts a proposal however late it arrives.
     const IGNORES_TIME: bool = false;
 
@@ -151,7 +151,7 @@ pub trait StateMachine {
     /// must let them begin anew.
     fn group_begins(&mut self, _: Index) {}
 
-    /// A command that the leader should propose by itself once its clock has passed the timestamp. In a
+    /// A command that the leader should propose by itself once the group's time has passed the timestamp. In a
     /// Byzantine group every member applies it, before the first request with a later timestamp.
     fn due(&self) -> Option<(Stamp, Self::Command)> {
         None

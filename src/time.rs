@@ -2,7 +2,7 @@
 //!
 //! There are two kinds of time, and the types keep them apart. [`Instant`] is monotonic and drives every
 //! timeout; the host chooses its origin. [`Wall`] is wall-clock time: it may jump forward or back, or be
-//! missing, and only the [hybrid logical clock](crate::hlc) reads it. [`Now`] carries both, and cannot be
+//! missing. Timestamps stay near it while it is right, but no lease depends on it. [`Now`] carries both, and cannot be
 //! compared or added to.
 
 /// A length of time, in microseconds.
@@ -156,6 +156,26 @@ impl Wall {
     #[must_use]
     pub const fn as_millis(self) -> u64 {
         self.0 / 1_000
+    }
+
+    #[inline]
+    pub(crate) const fn after(self, span: Span) -> Self {
+        Self(self.0.saturating_add(span.0))
+    }
+
+    #[inline]
+    pub(crate) const fn before(self, span: Span) -> Self {
+        Self(self.0.saturating_sub(span.0))
+    }
+
+    /// Zero if `earlier` is later.
+    #[inline]
+    pub(crate) const fn since(self, earlier: Self) -> Span {
+        Span(self.0.saturating_sub(earlier.0))
+    }
+
+    pub(crate) const fn distance(self, other: Self) -> Span {
+        Span(self.0.abs_diff(other.0))
     }
 }
 

@@ -74,6 +74,9 @@ impl<S: StateMachine> Council<S> {
             entry: EntryId::new(term, at.entry.index.next()),
             stamp: stamp.max(at.stamp.plus(1)),
         };
+        let before = self.at.stamp;
+        let was_measuring = self.is_measuring();
+        let mut known_since = now.mono;
         if !value.is_null() {
             let Some(batch) = self.payloads.get(value.digest) else {
                 if self.payload_requested < index {
@@ -82,6 +85,9 @@ impl<S: StateMachine> Council<S> {
                 }
                 return false;
             };
+            if self.keeps_steady_clock() {
+                known_since = self.known_since(now.mono, batch);
+            }
             for (request, nth) in batch.iter().zip(0_u64..) {
                 let Request { client, sequence, ref work } = *request;
                 if !self.answers.is_new(client, sequence) {
@@ -114,6 +120,16 @@ impl<S: StateMachine> Council<S> {
         }
         if self.clock.observe(now, self.at.stamp).is_err() {
             self.clock.raise(self.at.stamp); // The stamp is committed, so it counts.
+        }
+        if self.keeps_steady_clock() && self.at.stamp > before {
+            let steady = &mut self.time.steady;
+            let unclamped = *steady;
+            let age = now.mono.since(known_since);
+            // `now` has the time of the stamps in place of the wall clock.
+            steady.clamp(Now { wall: None, ..now }, value.stamp.max(before), self.at.stamp, age);
+            if !was_measuring {
+                steady.forgive_since(&unclamped);
+            }
         }
         self.finish_requests(now, value, out);
         true

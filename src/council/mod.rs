@@ -15,7 +15,7 @@
 //! - A request takes effect once, even if it is ordered several times. See `session`.
 //! - Stamps rise from one command to the next, whatever the primary proposes. See
 //!   `Council::execute_one`.
-//! - If the state measures time, no stamp is long before its request was sent, or ahead of its commit. See `pbft::stamps`.
+//! - No stamp is decided before the steady clock of a correct member has reached it. See `time`.
 //! - Before each request, the state machine executes what has come due, such as the expiry of a
 //!   lease. No client has to request this. See `Council::execute_one`.
 //! - The host is asked for a snapshot exactly at checkpoint positions. See `Council::execute`.
@@ -41,6 +41,7 @@
 mod execute;
 mod input;
 pub(crate) mod member;
+mod older;
 mod outbox;
 mod output;
 #[cfg(feature = "alloc")]
@@ -54,6 +55,7 @@ mod step;
 #[cfg(test)]
 #[cfg(feature = "alloc")] // The tests collect outputs in a `Vec`.
 mod tests;
+mod time;
 
 pub use input::Input;
 pub use output::Output;
@@ -72,6 +74,7 @@ use crate::time::Instant;
 use payloads::Payloads;
 use request::Pool;
 use session::{Answers, term_of};
+use time::Time;
 
 /// The number of stamps that a request takes: one for what has come due before it, and its own.
 const STAMPS: u64 = 2;
@@ -99,7 +102,9 @@ pub struct Council<S: StateMachine> {
     pbft: Pbft,
     /// The latest time given in a step.
     now: Instant,
+    /// Gives the stamps until the steady clock does.
     clock: Clock,
+    time: Time,
     epoch: u32,
     depth: u32,
     machine: S,
@@ -149,6 +154,7 @@ impl<S: StateMachine> Council<S> {
         Self {
             now: Instant::ORIGIN,
             clock: Clock::new(config.clock),
+            time: Time::new(pbft.config().max_offset, floor.stamp),
             epoch: config.epoch,
             depth: config.depth.max(1),
             machine,

@@ -4,13 +4,13 @@
 use super::Config;
 use super::request::Admitted;
 use super::{Council, Output, Request, STAMPS};
-use crate::hlc::{self, Clock};
+use crate::hlc::{self, Clock, Stamp};
 use crate::id::{ClientId, Digest};
 use crate::limits::Limit;
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::pbft::{self, MOST_STAMPS, Value};
 use crate::state_machine::StateMachine;
-use crate::time::{Now, Wall};
+use crate::time::Now;
 
 impl<S: StateMachine> Council<S> {
     /// Drops the request of a client that waits, because its key is no longer valid. No other member would vote for it, and this
@@ -26,7 +26,7 @@ impl<S: StateMachine> Council<S> {
     ) -> Result<(), Refused> {
         check_outbox(out, self.max_outputs())?;
         let Some(digest) = self.pool.forget(client, u64::MAX) else { return Ok(()) };
-        let now = self.time(now);
+        let now = self.stamping_time(now);
         self.step_pbft(now, pbft::Input::Executed(&[digest]), out)
     }
 
@@ -48,7 +48,7 @@ impl<S: StateMachine> Council<S> {
     pub fn to_propose(&self) -> impl Iterator<Item = (Digest, &Request<S::Command>)> + Clone {
         let view = self.pbft.view();
         let under_way = self.pbft.proposed().above(self.pbft.committed());
-        let may = self.pbft.may_propose() && under_way < u64::from(self.depth);
+        let may = self.pbft.may_propose() && under_way < u64::from(self.depth) && self.has_stamp();
         let all =
             self.pool.iter().take_while(move |_| may).filter(move |it| it.proposed != Some(view));
         all.take(crate::limits::MOST.batch).map(|it| (it.digest, &it.request))
@@ -107,11 +107,35 @@ impl<S: StateMachine> Council<S> {
             let stamp = self.pbft.stamped().plus(1);
             return self.step_pbft(now, pbft::Input::Propose(Value { digest, stamp }), out);
         }
+        let count = STAMPS.saturating_mul(requests.len() as u64);
+        let stamp = self.stamp(now, count).map_err(Refused::Clock)?;
+        if self.reach(now.mono).is_some_and(|it| !it.allows(self.pbft.proposed().next(), stamp)) {
+            return Err(Refused::Clock(hlc::Error::Exhausted));
+        }
+        if !self.payloads.keep(digest, requests) {
+            return Err(Refused::Full(Limit::Slots));
+        }
+        self.clock.raise(stamp.plus(count.saturating_sub(1)));
+        self.pool.proposed(requests, self.pbft.view());
+        self.step_pbft(now, pbft::Input::Propose(Value { digest, stamp }), out)
+    }
+
+    /// The first of so many stamps for the next proposal.
+    fn stamp(&self, now: Now, count: u64) -> Result<Stamp, hlc::Error> {
+        if let Some(reach) = self.reach(now.mono).filter(|it| it.clock.is_some()) {
+            let present = now.wall.map_or(Stamp::ZERO, Stamp::at);
+            return Ok(present
+                .min(reach.latest(self.pbft.proposed().next()))
+                .max(self.lowest_stamp()));
+        }
+        if self.counts_stamps_up() {
+            return Ok(self.lowest_stamp());
+        }
         if S::MEASURES_TIME && now.wall.is_none() {
             // Backups rely on the primary's vote for a stamp, and this member could only estimate the time.
-            return Err(Refused::Clock(hlc::Error::NoTime));
+            return Err(hlc::Error::NoTime);
         }
-        let (mut clock, count) = (self.clock.clone(), STAMPS.saturating_mul(requests.len() as u64));
+        let mut clock = self.clock.clone();
         // The positions that the new-view message determines may not be executed here yet. Members
         // that have executed them reject a stamp that one of their commands already has, so leave
         // room for all of these stamps.
@@ -124,16 +148,6 @@ impl<S: StateMachine> Council<S> {
         }
         let not_executed = MOST_STAMPS.saturating_mul(last.above(self.executed));
         clock.raise(self.pbft.stamped().max(self.at.stamp).plus(not_executed));
-        let lead = self.pbft.lead().as_micros();
-        let wall = now.wall.map(|it| Wall::from_micros(it.as_micros().saturating_add(lead)));
-        let stamp = clock.clone().stamps(Now { wall, ..now }, count).map_err(Refused::Clock)?;
-        let value = Value { digest, stamp };
-        if !self.payloads.keep(digest, requests) {
-            return Err(Refused::Full(Limit::Slots));
-        }
-        clock.raise(stamp.plus(count.saturating_sub(1)));
-        self.clock = clock;
-        self.pool.proposed(requests, self.pbft.view());
-        self.step_pbft(now, pbft::Input::Propose(value), out)
+        clock.stamps(Now { wall: now.wall.map(|it| it.after(self.pbft.lead())), ..now }, count)
     }
 }

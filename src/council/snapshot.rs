@@ -82,6 +82,7 @@ impl<S: StateMachine> Council<S> {
         self.pbft.has_state_at(checkpoint.index);
         (self.executed, self.at, self.answers) = (executed, at, answers);
         self.clock.raise(at.stamp);
+        self.time.steady.start(at.stamp);
         (self.diverged_at, self.fetching) = (None, None);
         Ok(())
     }

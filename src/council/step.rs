@@ -6,7 +6,7 @@ use crate::id::{Digest, Slot};
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::pbft::{self, Known, Message, Phase, Verified, Vote};
 use crate::state_machine::StateMachine;
-use crate::time::{Instant, Now, Span, Wall};
+use crate::time::{Instant, Now};
 
 impl<S: StateMachine> Machine for Council<S> {
     type Input<'a> = Input<'a, S::Command>;
@@ -22,7 +22,8 @@ impl<S: StateMachine> Machine for Council<S> {
         if self.pbft.stopped().is_some() {
             return Err(Refused::Stopped);
         }
-        let now = self.time(now);
+        let wall = now.wall;
+        let now = self.stamping_time(now);
         match input {
             // While committed positions wait to be executed, the protocol is given the time but no
             // tick, so that it does not blame the primary for this member's own backlog.
@@ -45,13 +46,18 @@ impl<S: StateMachine> Machine for Council<S> {
         }
         self.now = now.mono;
         self.execute(now, out);
+        self.watch_time(Now { wall, ..now }, out);
         Ok(())
     }
 
     fn deadline(&self) -> Option<Instant> {
         // A member that has stopped has no deadline.
         let deadline = self.pbft.deadline()?;
-        Some(if self.has_more { Instant::ORIGIN } else { deadline })
+        Some(if self.has_more {
+            Instant::ORIGIN
+        } else {
+            self.word_due().map_or(deadline, |it| it.min(deadline))
+        })
     }
 
     fn max_outputs(&self) -> usize {
@@ -63,19 +69,6 @@ impl<S: StateMachine> Machine for Council<S> {
 }
 
 impl<S: StateMachine> Council<S> {
-    /// The time by which stamps are made and checked. Stamps must rise, so a civil clock that is set back would stop the council. If the
-    /// state ignores time, the clock therefore counts as at most half of `max_offset` behind the last stamp. Stamps of earlier views that
-    /// were never committed do not count, because other members do not know them.
-    pub(super) fn time(&self, now: Now) -> Now {
-        let least = || {
-            let last = self.pbft.stamped().max(self.at.stamp);
-            let behind = self.pbft.config().max_offset.divided(2);
-            Wall::from_micros(Span::millis(last.millis()).minus(behind).as_micros())
-        };
-        let wall = now.wall.map(|it| if S::IGNORES_TIME { it.max(least()) } else { it });
-        Now { mono: self.now.max(now.mono), wall }
-    }
-
     /// Steps the protocol, and handles the outputs that are meant for the council.
     pub(super) fn step_pbft<X: Outbox<Output> + ?Sized>(
         &mut self,
@@ -84,12 +77,13 @@ impl<S: StateMachine> Council<S> {
         out: &mut X,
     ) -> Result<(), Refused> {
         let known = self.known(now.mono, &input);
+        let reach = self.reach(now.mono);
         let from = self.fetching.map_or(self.executed, |it| it.checkpoint.index);
         let Self { pbft, committed, diverged_at, .. } = self;
         let most = pbft.config().slots as usize;
         let mut outbox =
             ProtocolOutbox { out, committed, diverged_at, from, most, has_advanced: false };
-        pbft.step_knowing(now, input, known, &mut outbox)?;
+        pbft.step_knowing(now, input, (known, reach), &mut outbox)?;
         let has_advanced = outbox.has_advanced;
         if has_advanced {
             let (pbft, committed) = (&self.pbft, &self.committed);
@@ -110,10 +104,7 @@ impl<S: StateMachine> Council<S> {
             },
             _ => return None,
         };
-        let batch = self.payloads.get(digest)?;
-        let new = batch.iter().filter(|it| self.answers.is_new(it.client, it.sequence));
-        let since = new.map(|it| self.pool.since(it).unwrap_or(now)).max();
-        Some(Known { digest, since: since.unwrap_or(Instant::ORIGIN) })
+        Some(Known { digest, since: self.known_since(now, self.payloads.get(digest)?) })
     }
 
     /// Whether a vote is a proposal that the protocol may accept.
@@ -131,6 +122,9 @@ impl<S: StateMachine> Council<S> {
         payload: Option<&[Request<S::Command>]>,
         out: &mut X,
     ) -> Result<(), Refused> {
+        if self.hear_word(now.mono, message.from(), message.message()) {
+            return Ok(());
+        }
         let Message::Vote(vote) = *message.message() else {
             return self.step_pbft(now, pbft::Input::Message { message, is_here: false }, out);
         };

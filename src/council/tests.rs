@@ -5,6 +5,7 @@
 
 mod leases;
 mod stamps;
+mod steady;
 mod timed_net;
 
 use super::*;

@@ -9,7 +9,7 @@ use crate::limits::MOST;
 use crate::machine::{Outbox, Refused};
 use crate::replica::{Entry, Replica};
 use crate::state_machine::StateMachine;
-use crate::time::Now;
+use crate::time::{Now, Span};
 
 /// The points of a member's log whose digests it knows. The digests of later ones follow from them.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -150,7 +150,12 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             self.go_back(first.previous(), out);
         }
         let sender = self.decided.sender(self.me());
-        self.replica.append_certified(now, sender, prev, (term, entries), out)
+        let is_opening = term == self.opening().term();
+        let age = if is_opening { self.decrees.age_of_opening(now.mono) } else { Span::ZERO };
+        let before = *self.replica.steady_clock();
+        self.replica.append_certified(now, sender, prev, (term, entries), age, out)?;
+        self.replica.steady_clock_mut().forgive_since(&before);
+        Ok(())
     }
 
     /// Takes the log up to the end of an opening as committed. Raft alone would forget this in a restart, and a lying leader

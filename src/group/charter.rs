@@ -185,11 +185,6 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         &self.seats
     }
 
-    /// The last epoch with which the group has returned to civil time, or zero.
-    pub(super) const fn returned_in(&self) -> u32 {
-        self.returned_in
-    }
-
     pub(super) const fn appointment(&self) -> Option<Appointment> {
         self.appointment
     }

@@ -33,8 +33,6 @@ pub(super) struct Decided<C> {
     appointment: Option<Appointment>,
     /// How many critical commands wait.
     queued: u32,
-    /// The last epoch with which the group has returned to civil time.
-    returned_in: u32,
     is_closing: bool,
     /// Whether so many critical commands wait that the next opening is full.
     is_crowded: bool,
@@ -45,15 +43,11 @@ pub(super) struct Decided<C> {
 }
 
 /// What is new to a member that has learned the charter.
-#[expect(clippy::struct_excessive_bools, reason = "each is a fact of the charter")]
 pub(super) struct News {
     pub(super) has_opening: bool,
     pub(super) has_checkpoint: bool,
-    /// Whether the member has skipped an opening.
-    pub(super) has_gap: bool,
-    /// Whether the time has resumed, and whether it has returned to civil time.
-    pub(super) has_resumed: bool,
-    pub(super) has_returned: bool,
+    /// Whether the opening directly follows the one that the member knew.
+    pub(super) has_no_gap: bool,
 }
 
 impl<C: Command> Decided<C> {
@@ -69,7 +63,6 @@ impl<C: Command> Decided<C> {
             pause: Pause::NONE,
             appointment: None,
             queued: 0,
-            returned_in: 0,
             is_closing: false,
             is_crowded: false,
             is_deserted: false,
@@ -82,10 +75,8 @@ impl<C: Command> Decided<C> {
     pub(super) fn learn<H: HashFunction>(&mut self, charter: &Charter<C, H>, me: Slot) -> News {
         let has_opening = charter.opening().epoch != self.opening.epoch;
         let has_checkpoint = *charter.checkpoints() != self.checkpoints;
-        let has_gap = charter.opening().epoch > self.opening.epoch.saturating_add(1);
-        let has_returned = charter.returned_in() != self.returned_in;
-        let has_resumed = charter.pause().resumed_in != self.pause.resumed_in;
-        (self.pause, self.returned_in) = (charter.pause(), charter.returned_in());
+        let has_no_gap = charter.opening().epoch == self.opening.epoch.saturating_add(1);
+        self.pause = charter.pause();
         if has_opening {
             self.opening = charter.opening().clone();
         }
@@ -99,7 +90,7 @@ impl<C: Command> Decided<C> {
         self.is_deserted = charter.reported().len() > quorum::liars(self.members.len());
         self.has_wished = charter.wishes().contains(me);
         self.has_reported = charter.reported().contains(me);
-        News { has_opening, has_checkpoint, has_gap, has_resumed, has_returned }
+        News { has_opening, has_checkpoint, has_no_gap }
     }
 
     /// The members of this epoch.
@@ -149,15 +140,6 @@ impl<C: Command> Decided<C> {
 
     pub(super) const fn is_crowded(&self) -> bool {
         self.is_crowded
-    }
-
-    pub(super) const fn returned_in(&self) -> u32 {
-        self.returned_in
-    }
-
-    /// The last epoch whose opening has moved the time of all members.
-    pub(super) fn time_moved_in(&self) -> u32 {
-        self.returned_in.max(self.pause.resumed_in)
     }
 
     /// Whether the epoch is to end.

@@ -1,7 +1,6 @@
 //! What a member tells the council: that it wishes the epoch to end, and what its log holds when it has left it.
 
 use super::charter::NAMED;
-use super::doubt::wall_stamp;
 use super::outbox::GroupOutbox;
 use super::{Command, Decree, Group, HashFunction, Mode, Notes, Output, Report};
 use crate::bounded::List;
@@ -26,8 +25,12 @@ pub(super) struct Decrees {
     /// The number of the last decree, and when it is sent again.
     last: u64,
     repeat_at: Instant,
-    /// The time of the group when this member left the epoch. No wall clock lowers it within an epoch.
+    /// The time of the group when this member left the epoch. Nothing lowers it within an epoch.
     left_at: Stamp,
+    /// When it last read that time.
+    read_at: Option<Instant>,
+    /// Since when it has certainly known all commands of the last opening.
+    known_since: Option<Instant>,
     /// How many critical commands the charter had accepted when this member last read that time.
     known: u32,
     /// The requests that have arrived after the expected one, and how many of them had by then.
@@ -40,6 +43,8 @@ impl Decrees {
         last: 0,
         repeat_at: Instant::ORIGIN,
         left_at: Stamp::ZERO,
+        read_at: None,
+        known_since: None,
         known: 0,
         further: List::new(),
         named: 0,
@@ -58,7 +63,8 @@ impl Decrees {
         self.repeat_at
     }
 
-    fn raise_time(&mut self, time: Stamp, known: u32) {
+    fn raise_time(&mut self, now: Instant, time: Stamp, known: u32) {
+        self.read_at = Some(now);
         (self.left_at, self.known) = (self.left_at.max(time), known);
         self.named = self.further.len();
     }
@@ -70,13 +76,14 @@ impl Decrees {
         }
     }
 
-    /// The member has learned that this is the time.
-    pub(super) fn lower_time(&mut self, time: Stamp) {
-        self.left_at = self.left_at.min(time);
+    /// For how long this member has known all commands of the last opening.
+    pub(super) fn age_of_opening(&self, now: Instant) -> Span {
+        self.known_since.map_or(Span::ZERO, |it| now.since(it))
     }
 
-    /// Forgets the time of the report, because another epoch has begun.
-    pub(super) fn forget_time(&mut self) {
+    /// Forgets the report, because another epoch has begun. If the opening has counted that report, this member knew its commands (C16).
+    pub(super) fn begin_epoch(&mut self, is_counted: bool) {
+        self.known_since = self.read_at.take().filter(|_| is_counted);
         (self.left_at, self.known) = (Stamp::ZERO, 0);
         (self.further, self.named) = (List::new(), 0);
     }
@@ -86,19 +93,19 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// The decree of [`Output::Decree`].
     #[must_use]
     pub fn decree(&self, sequence: u64) -> Decree<S::Command> {
-        let (epoch, is_in_doubt) = (self.opening().epoch, self.doubt.is_some());
+        let epoch = self.opening().epoch;
         let request = match self.epoch.expected() {
             _ if sequence == report_number(epoch) => None,
-            Some(request) if self.mode() == Mode::Closed && !is_in_doubt => Some(request),
+            Some(request) if self.mode() == Mode::Closed => Some(request),
             _ => return Decree::Wish { epoch },
         };
-        let is_idle = request.is_none() && !is_in_doubt && self.idleness.is_idle();
+        let is_idle = request.is_none() && self.reports_idle();
         let (report, known) = (self.report(), self.decrees.known);
-        if self.decided.rules() < RulesNumber::SEVENTH && !is_in_doubt {
+        if self.decided.rules() < RulesNumber::SEVENTH {
             return if is_idle { Decree::IdleReport(report) } else { Decree::Report(report) };
         }
         let ((leader, unfit), closing) = (self.leaders.nomination(), self.epoch.closing());
-        let notes = Notes { request, is_idle, is_in_doubt, known, leader, unfit, closing };
+        let notes = Notes { request, is_idle, is_in_doubt: false, known, leader, unfit, closing };
         if request.is_none() || self.decrees.named == 0 {
             return Decree::AnnotatedReport { report, notes };
         }
@@ -138,7 +145,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let (raft, epoch) = (self.replica.raft(), self.opening().epoch);
         let (is_closing, has_wished) = (self.decided.is_closing(), self.decided.has_wished());
         match self.mode() {
-            _ if self.awaits_answers() => None,
+            Mode::Closed if self.awaits_words() => None,
             // The report leaves only when this member cannot return to the epoch, not even by a restart (C4).
             Mode::Closed if !self.decided.has_reported() && raft.has_durable_ballot() => {
                 // A plain report counts for every command that is due, so it waits until the charter has fixed these (C16).
@@ -161,9 +168,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let Some(sequence) = self.next_decree() else { return };
         if self.decrees.take_due(now.mono, sequence, self.election_timeout()) {
             if self.mode() == Mode::Closed {
-                let wall = wall_stamp(now).filter(|_| self.decided.pause().is_stopped);
-                let time = wall.unwrap_or_else(|| self.replica.report_time(now));
-                self.decrees.raise_time(time, self.decided.queued());
+                let time = self.resuming_wall(now).map_or_else(|| self.report_time(now), Stamp::at);
+                self.decrees.raise_time(now.mono, time, self.decided.queued());
             }
             out.out.push(Output::Decree { sequence });
         }

@@ -334,8 +334,8 @@ impl<S: Mergeable> Degraded<S> {
         let restraint = self.restraint(now.mono, present, beside, weight);
         let me = self.me;
         let copy = self.begin(present, out);
-        let (document, wall) =
-            (copy.state.document(), now.wall.map(|it| Stamp::at_millis(it.as_millis())));
+        let document = copy.state.document();
+        let wall = beside.replica.map(|it| it.date_of_change(now)).or(now.wall).map(Stamp::at);
         let me = document.seen().successor_of(me);
         let dot = document.next(me, wall.unwrap_or(Stamp::ZERO));
         // The dot is ahead of this clock if an earlier change came from a clock that was.

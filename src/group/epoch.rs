@@ -259,7 +259,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             return Ok(());
         }
         if !self.takes_part() || self.replica.raft().term() != self.opening().term() {
-            return Ok(()); // The epoch has ended, the time is in doubt, or another member was faster.
+            return Ok(()); // The epoch has ended, or another member was faster.
         }
         self.replica.campaign(now, self.decided.sender(self.me()), out)
     }

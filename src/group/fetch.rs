@@ -417,8 +417,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             && segment.last() <= goal.entry.index
             && (segment.after.term..=goal.entry.term).contains(&segment.term)
             && !entries.iter().any(|it| is_too_new::<S>(it, self.decided.known(self.replica.state().group_version())))
-            // A timestamp far ahead would stop this member's clock. A liar can make timestamps fall along the log.
-            && entries.iter().all(|it| it.stamp <= goal.stamp || self.replica.accepts_stamp(now, it.stamp));
+            // A timestamp far ahead would move this member's clock. A liar can make timestamps fall along the log.
+            && entries.iter().all(|it| it.stamp <= goal.stamp || self.replica.has_reached(now.mono, it.stamp));
         if !is_wanted {
             return Ok(());
         }

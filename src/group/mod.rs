@@ -18,7 +18,7 @@
 //! **State:** the replica; the last opening, the certified states and whether the epoch is to end, as the charter says;
 //! the last certified point of the log. Nothing is durable except the logs of Raft and PBFT, and the snapshots.
 //!
-//! **Modes:** see [`Mode`]. A member hears Raft's messages only while it is [`Mode::Open`], and knows the time.
+//! **Modes:** see [`Mode`]. A member hears Raft's messages only while it is [`Mode::Open`].
 //!
 //! **Rules,** each in one place:
 //!
@@ -44,14 +44,12 @@
 //!   `Group::next_decree`, [`Decree::EarlyReport`], [`Decree::ReportForRequests`], `Charter::known_to_all`.
 //! - **C17** Only openings use the last part of the log, so a state can always be certified: `Raft::last_index_with_room`.
 //! - **C18** A member that has reported and gets no opening asks for another view of the council: `Group::watch_council`.
-//! - **C19** While a lease is held, the group's time follows no civil clock that is set, also not after a restart:
-//!   [`Group::with_time_held_back`], [`Decree::IdleReport`].
+//! - **C19** No timestamp is decided before the steady clock of a correct member has reached it: `Group::watch_time`.
 //! - **C20** Only the operator or `f + 1` members together list a client: [`Clients`].
 //! - **C21** A signed read shows the state at an opening, which no liar can change: [`CertifiedState`].
 //! - **C22** Only the operator lists a member, and a slot changes its node and its key only while it is no member: `Charter::seat`.
-//! - **C23** A member that has missed a step of the wall clocks takes the time of `f + 1` others: [`Group::held_back`].
-//! - **C24** A member that cannot tell an outage from such a step takes no part in Raft until `f + 1` others or an opening have told it
-//!   the time: [`Group::with_time_in_doubt`].
+//! - **C23** A member that has started takes the time of `f + 1` others: [`Group::is_time_in_doubt`].
+//! - **C24** A member replaces a leader whose timestamps make leases longer: `Words::is_time_withheld`.
 //! - **C25** The first term after an opening belongs to the leader that the opening appoints, and only until it restarts: `Group::appoint`.
 //! - **C26** Each command of a batch has a number of its own in its client's session: [`StateMachine::entries_taken_by`], `Charter::queue_batch`.
 //!
@@ -73,7 +71,7 @@
 //! | Send each [`Output::Decree`] to the whole council, and perform [`Output::EndTurn`]. | Epochs do not end, and the log fills. |
 //! | Pass fetches, segments and states on. | A member that is behind stays behind. |
 //! | Keep the snapshot at the log start, and recover from that one, not the newest. | The member continues from a state that is not certified. |
-//! | Store the [time held back](Group::with_time_held_back). | Leases can end early after a restart. |
+//! | Below rules 8, [pass questions about the time on](Group::asking_for_time). | A restarted member believes its wall clock, and leases can end early. |
 //! | Give the log [enough entries](crate::limits::Limits::entries_for_group). | Few normal commands are applied, or none. |
 //!
 //! A [`Member`](crate::member::Member) keeps these duties itself. Its host authenticates peers, syncs before it confirms, and supplies clocks and randomness.
@@ -85,14 +83,13 @@ mod clients;
 mod decided;
 mod decree;
 pub mod degraded;
-mod doubt;
 mod epoch;
 mod fetch;
 mod forged;
-mod held_back;
 mod input;
 mod interruption;
 mod leader;
+mod older;
 mod opening;
 mod outbox;
 mod output;
@@ -115,8 +112,8 @@ pub use charter::{Answer, BATCHED, Charter, Command, Decree, Notes, Report, WIND
 pub use clients::{Clients, Listed, Listing, OFFERED, Offer};
 pub use degraded::Degraded;
 pub use fetch::{Fetch, Segment};
-pub use held_back::HeldBack;
 pub use input::Input;
+pub use older::HeldBack;
 pub use opening::{COMMANDS, Checkpoint, Critical, OPERATOR, Opening, client_of, lister_of};
 pub use output::Output;
 #[cfg(feature = "alloc")]
@@ -130,6 +127,7 @@ use crate::id::{ClientId, EntryId, Index, Members, Slot};
 use crate::limits::MOST;
 use crate::replica::{Outcome, Replica};
 use crate::state_machine::StateMachine;
+use crate::steady::Words;
 use crate::time::Span;
 use certified::CertifiedLog;
 use checkpoint::Snapshots;
@@ -137,17 +135,15 @@ use core::fmt;
 use core::marker::PhantomData;
 use decided::Decided;
 use decree::Decrees;
-use doubt::{Doubt, SteadyClock};
 use epoch::Epoch;
 use fetch::Fetcher;
-use held_back::Words;
 use interruption::Interruption;
 use leader::Leaders;
+use older::Older;
 use point::digest_of;
 use progress::Progress;
 use proposals::Proposals;
 use schedule::Schedule;
-use time::Idleness;
 
 /// The interval of checkpoints that the council of a group must use (C5). A restarted member could otherwise execute
 /// the reports of an epoch without the entries that it had reported.
@@ -225,14 +221,10 @@ pub struct Group<S: StateMachine, H> {
     interruption: Interruption,
     decrees: Decrees,
     progress: Progress,
-    idleness: Idleness,
     words: Words,
-    doubt: Option<Doubt>,
-    /// Whether the host passes questions about the time on.
-    may_ask: bool,
-    wall_clock: Option<SteadyClock>,
-    /// The epoch up to which this member was told the time, when its last doubt ended.
-    told_in: u32,
+    /// Whether this member takes no request, so that the group can return to its wall clocks.
+    drains_log: bool,
+    older: Older,
     schedule: Schedule,
     hash: PhantomData<fn() -> H>,
 }
@@ -315,12 +307,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             interruption: Interruption::Lasting,
             decrees: Decrees::NONE,
             progress: Progress::UNWATCHED,
-            idleness: Idleness::BUSY,
             words: Words::new(),
-            doubt: None,
-            may_ask: false,
-            wall_clock: None,
-            told_in: 0,
+            drains_log: false,
+            older: Older::AT_START,
             schedule: Schedule::EMPTY,
             hash: PhantomData,
         }
@@ -374,6 +363,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         } else {
             Mode::Open
         }
+    }
+
+    /// Whether this member takes part in Raft.
+    fn takes_part(&self) -> bool {
+        self.mode() == Mode::Open
     }
 
     /// Whether the last opening is in this member's log, on disk.

@@ -39,8 +39,8 @@ pub enum Output {
     /// Call [`Council::end_turn`](crate::council::Council::end_turn). The epoch does not end although this
     /// member has reported. A correct member may be alone in a later view, and learn nothing until the others follow.
     EndTurn,
-    /// Send this word, which the receivers take as [`Input::HeldBack`]. It is a question or an answer, because a member's
-    /// [time is in doubt](Group::with_time_in_doubt).
+    /// Send this word, which the receivers take as [`Input::HeldBack`]. Only a group
+    /// below rules 8 [needs it](Group::asking_for_time).
     HeldBack {
         /// The members.
         to: Members,

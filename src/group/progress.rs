@@ -63,13 +63,13 @@ impl Progress {
 }
 
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
-    /// Records whether Raft commits what waits. While the civil clock is behind the last timestamp, no other epoch would commit more.
+    /// Records whether Raft commits what waits.
     pub(super) fn watch_progress(&mut self, now: Now) {
         let is_contradicted = self.replica.take_contradiction();
         if is_contradicted {
             self.epoch.ask_to_close();
         }
-        if self.waits() && !self.replica.is_clock_set_back(now) {
+        if self.waits() {
             self.progress.wait_for_raft(now.mono, self.replica.raft().commit());
         } else {
             self.progress.trust_raft();
@@ -105,9 +105,6 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Whether this member wishes the epoch to end. If the state is too large, the next epoch cannot shorten the log. A long log is
     /// no reason then, and the room for openings is left to critical commands.
     pub(super) fn wishes_to_close(&self) -> bool {
-        if self.doubt.is_some() {
-            return true;
-        }
         let is_too_large = self.snapshots.is_state_too_large();
         if is_too_large && self.uses_log(1) {
             return false;

@@ -13,7 +13,6 @@
 //! election timeouts, whichever is less. So a lying leader delays a critical command by at most 2 s in this way. Each liar can also cost a member that
 //! lacks entries one election timeout. If a round trip between members takes longer than the election timeout, Raft keeps no leader: raise the timeout.
 
-use super::doubt::Doubt;
 use super::{Command, Group, HashFunction, Input, Mode};
 use crate::id::{Index, Term};
 use crate::raft::Raft;
@@ -126,7 +125,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             self.progress.suspects_at(),
             self.epoch.campaign_at(),
             self.interruption.deadline(),
-            self.doubt.as_ref().map(Doubt::ask_at),
+            self.word_due(),
         ];
         let wakes_at = timers.into_iter().flatten().min();
         self.schedule = Schedule { steady, wakes_at, has_ticks, ..self.schedule };

@@ -27,20 +27,22 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
         if self.replica.raft().stopped().is_some() {
             return Err(Refused::Stopped);
         }
-        let is_steady = self.is_steady(now, &input);
+        let is_word = self.hear_word(now, &input);
+        let is_steady = !is_word && self.is_steady(now, &input);
         if !is_steady {
             self.schedule.unsettle();
         }
         let mode = if is_steady { Mode::Open } else { self.mode() };
-        let takes_part = mode == Mode::Open && self.doubt.is_none();
+        let takes_part = mode == Mode::Open;
         let out = &mut GroupOutbox { out, is_silent: !takes_part };
         match (&input, mode) {
-            (Input::Charter(charter), _) => self.learn(now, charter),
+            _ if is_word => {}
+            (Input::Charter(charter), _) => self.learn(charter),
             (&Input::Request { client, sequence }, _) => self.expect(client, sequence),
             (Input::Wish, _) => self.epoch.ask_to_close(),
             (&Input::Accused(members), _) => self.leaders.accuse(members),
             (&Input::Certify { epoch }, _) => self.want_state(epoch),
-            (&Input::HeldBack { from, word }, _) => self.hear_word(now, (from, word), out),
+            (&Input::HeldBack { from, word }, _) => self.hear_older_program(now, from, word, out),
             (&Input::Fetch { from, request }, _) => self.hear_fetch(from, request, out),
             (&Input::Segment { from, segment, entries }, Mode::Behind) => {
                 self.receive_segment(now, from, (segment, entries), out)?;
@@ -90,17 +92,18 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Takes over what the charter says.
     #[inline(never)]
-    fn learn(&mut self, now: Now, charter: &Charter<S::Command, H>) {
+    fn learn(&mut self, charter: &Charter<S::Command, H>) {
+        let had_reported = self.decided.has_reported();
         let news = self.decided.learn(charter, self.me());
-        self.follow_time(now, &news);
+        self.older.learn_rules();
         if news.has_opening {
-            self.follow_opening(now);
             self.epoch.end();
             self.leaders.forgive();
             let turn = (self.opening().epoch as usize).wrapping_add(self.me().position());
             let holders = charter.appointment().map_or(Members::NONE, |it| it.holders);
             self.fetcher.prefer(holders.without(self.me()), turn);
-            self.decrees.forget_time();
+            let is_counted = news.has_no_gap && (had_reported || holders.contains(self.me()));
+            self.decrees.begin_epoch(is_counted);
             self.progress.trust_council();
         }
         if news.has_checkpoint {
@@ -181,14 +184,12 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.answer_early_fetches(out);
         self.take_checkpoint(out);
         self.certified.hash::<S, H>(&self.replica);
-        self.watch_doubt(now, out);
-        self.follow_words(now);
+        self.watch_time(now, out);
         self.appoint(now, out)?;
         self.watch_leader(now);
         self.watch_start(now);
         self.watch_interruption(now);
         self.close(now, out)?;
-        self.watch_time(now);
         self.campaign(now, out)?;
         self.watch_progress(now);
         self.watch_council(now, out);

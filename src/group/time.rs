@@ -1,89 +1,118 @@
-//! The group's time, when civil clocks are set. The replica holds it back so that no lease ends early; this file says when it moves
-//! although no leader is believed.
+//! How the hybrid keeps the rule of the [steady clock](crate::steady).
 //!
-//! - The time of a critical command is the group's own time, which the members report, and not that of the council's primary.
-//!   Otherwise leases could end early. For the same reason a report counts only for commands that its member knew of, and members do
-//!   not follow a leader whose timestamps are long past.
+//! - A follower accepts an entry only if its clock has reached the timestamp, or `f + 1` words of its epoch have. So a lying leader
+//!   ends no lease early. While nothing is measured, the follower's wall clock counts too.
+//! - An opening takes its time from the members' reports, and not from the council's primary: `Charter::time`.
+//! - Normal entries and openings both clamp the clock.
+//! - If the members are far behind their wall clocks and measure nothing, the leader takes no request until they have risen. They can do
+//!   that only when their logs are applied.
+//! - A leader can make leases longer by timestamps that are behind. A member that loses time in this way wishes for another leader.
 //!
-//! Leases assume that the members' clocks agree. If all civil clocks are set forward, the members hold the
-//! group's time back, also after a restart. With rules 3 they return to civil time together, once `n - f` of them report that no lease is
-//! held. A liar can delay that. A member counts among the `f` as long as its time differs from the group's:
-//!
-//! | the member | its time is right again |
-//! |---|---|
-//! | had a clock that was behind and was set right | with the next epoch; until then it takes no normal commands |
-//! | alone has a wrong clock | when the clock is corrected |
-//! | with rules below 7, had its clock set across a reboot, or joined while the time is held back | when it has heard `f + 1` members that hold the time back |
-//! | was cut off while the clocks were set back, a lease was granted, and they were set right | when the others return to civil time |
-//! | with rules below 7, missed a return to civil time, and learned of it only after the clocks were set forward again | when the others return to civil time again |
-//!
-//! With rules 7 a member that has rebooted or is new asks for the time, and does not count among the `f` meanwhile. A
-//! liar can pretend to be such a member. If the reports of the correct members then differ by more than 250 ms, leases last longer by that
-//! difference and by one epoch, with each opening. Otherwise the opening takes the earlier time, so the guard time loses up to 250 ms.
-//!
-//! Members may not notice a step of less than 500 ms. With rules 3 a lease that has run out therefore passes to another holder after
-//! 1 s, and not after 500 ms. That covers one such step during a lease.
+//! A member asks the others for the time after a start, after an entry that it has refused, after one that has moved its clock while something is
+//! measured, and while its wall clock is far from the group's time. Otherwise it sends no words.
 
-use super::{Command, Group, HashFunction, Mode};
-use crate::rules::RulesNumber;
+use super::outbox::GroupOutbox;
+use super::{Command, Group, HashFunction, Input, Output};
+use crate::hlc::Stamp;
+use crate::machine::Outbox;
+use crate::replica::{self, Header};
 use crate::state_machine::StateMachine;
-use crate::time::{Instant, Now, Span};
-
-/// How long a member waits before it wishes again to return to civil time. A liar or an entry that waits can prevent the return.
-const BETWEEN_WISHES: Span = Span::secs(10);
-
-/// Whether a member could return to civil time. It wishes for that at most once in [`BETWEEN_WISHES`].
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub(super) struct Idleness {
-    /// The group's time is held back here although nothing is measured.
-    is_idle: bool,
-    next_wish_at: Instant,
-}
-
-impl Idleness {
-    pub(super) const BUSY: Self = Self { is_idle: false, next_wish_at: Instant::ORIGIN };
-
-    pub(super) const fn is_idle(&self) -> bool {
-        self.is_idle
-    }
-
-    /// Notes whether the member is idle, and returns whether it wishes for an opening now.
-    fn note(&mut self, now: Instant, is_idle: bool, mode: Mode) -> bool {
-        self.is_idle = is_idle;
-        let wishes = is_idle && mode == Mode::Open && now >= self.next_wish_at;
-        if wishes {
-            self.next_wish_at = now.after(BETWEEN_WISHES);
-        }
-        wishes
-    }
-}
+use crate::steady::Listener;
+use crate::time::{Instant, Now};
 
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
-    /// The same member, whose time was so far behind its civil clock before a restart. A host stores
-    /// [`Replica::held_back`](crate::replica::Replica::held_back) whenever that has changed by a tenth of `max_offset`.
-    /// Otherwise leases end early if the civil clocks are set forward and more than `f` members restart (C19).
+    /// Whether this member has started, and the others have not told it the time yet. Its time may be behind the group's.
     #[must_use]
-    pub fn with_time_held_back(mut self, now: Now, by: Span) -> Self {
-        self.replica.hold_back(now, by);
-        self
+    pub const fn is_time_in_doubt(&self) -> bool {
+        !self.replica.steady_clock().questions.is_told()
     }
 
-    /// Takes the time of a new opening.
-    pub(super) fn follow_opening(&mut self, now: Now) {
-        // Otherwise the timestamp follows from that of the base, which may be a liar's.
-        if self.opening().stamp > self.opening().base.stamp.plus(1) {
-            self.replica.follow_reports(now, self.opening().stamp);
+    fn listener(&self) -> Listener {
+        Listener {
+            me: self.me(),
+            members: self.decided.members(),
+            last: self.replica.raft().log().last(),
+            is_measuring: self.replica.is_measuring(),
+            is_idle: self.replica.is_idle(),
+            pause: self.replica.raft().config().heartbeat,
         }
     }
 
-    /// Notes whether this member could return to civil time, and wishes for the opening that decides it. It does not return by
-    /// itself: it may lack a lease that the others have.
-    pub(super) fn watch_time(&mut self, now: Now) {
-        let is_idle = self.decided.rules() >= RulesNumber::THIRD
-            && self.replica.held_back(now) > Span::ZERO
-            && self.replica.measures_nothing();
-        if self.idleness.note(now.mono, is_idle, self.mode()) {
+    /// Keeps the word in this input. Returns whether it was one.
+    #[inline]
+    pub(super) fn hear_word(&mut self, now: Now, input: &Input<'_, S::Command, H>) -> bool {
+        let Input::Replica(replica::Input::Message { from, header, .. }) = input else {
+            return false;
+        };
+        let Some(word) = header.word() else {
+            if self.is_time_in_doubt() {
+                // The earlier questions may have come before the sender could hear them.
+                self.replica.steady_clock_mut().questions.ask();
+            }
+            return false;
+        };
+        if self.decided.members().without(self.me()).contains(*from) {
+            self.words.hear(now.mono.max(self.schedule.now()), *from, word);
+        }
+        true
+    }
+
+    /// Whether this member does not report yet, because a time that is behind would make leases longer.
+    pub(super) fn awaits_words(&self) -> bool {
+        self.replica.steady_clock().questions.is_awaited()
+    }
+
+    /// The time that this member reports for the next opening.
+    pub(super) fn report_time(&self, now: Now) -> Stamp {
+        Stamp::at(self.replica.steady_clock().stamping_time(now))
+    }
+
+    /// Lets the clock follow the words, and sends this member's word if one is due.
+    pub(super) fn watch_time<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        out: &mut GroupOutbox<'_, X>,
+    ) {
+        let own = self.listener();
+        self.words.forget_before(own.last.term.epoch());
+        self.replica.accept_stamps_until(self.words.vouched(now.mono, &own));
+        let follows_wall = self.follow_wall_as_older_programs(now);
+        let raft = self.replica.raft();
+        let leads = raft.leads();
+        let gives_stamps = raft.leads_or_campaigns();
+        let may_ask = !raft.is_quiesced() && !follows_wall;
+        let last = self.replica.clock().last();
+
+        let clock = self.replica.steady_clock_mut();
+        self.words.follow(now, clock, &own);
+        if gives_stamps && self.words.are_settled(now.mono, &own) {
+            self.words.fall_back(now.mono, clock, &own, last);
+        }
+        let differs = clock.is_far_from_wall(now);
+        clock.questions.ask_while(now.mono, differs && may_ask);
+        self.drains_log = !own.is_measuring && self.words.are_behind(now, clock, &own);
+        if self.drains_log && leads {
+            clock.questions.ask();
+        }
+        let is_withheld = self.words.is_time_withheld(now.mono, clock, &own);
+        let word = self.words.speak(now, clock, &own);
+
+        if is_withheld {
+            self.leaders.blame(self.replica.raft().leader());
             self.epoch.ask_to_close();
         }
+        if let Some(word) = word.filter(|_| own.members.contains(own.me)) {
+            let to = own.members.without(own.me);
+            out.out
+                .push(Output::Replica(replica::Output::Send { to, header: Header::of_word(word) }));
+            if word.is_question {
+                self.ask_older_programs(to, out);
+            }
+        }
+    }
+
+    /// When this member has a word to send.
+    pub(super) fn word_due(&self) -> Option<Instant> {
+        self.words.deadline(self.replica.steady_clock(), self.replica.raft().config().heartbeat)
     }
 }

@@ -24,7 +24,7 @@ pub struct Config {
     /// least what [`beside`](Config::beside) computes.
     pub margin: Span,
     /// The greatest clock drift: this holder's monotonic clock loses at most one part in so many
-    /// against the group's civil clocks. Default 1000. With zero, no lease is ever held.
+    /// against the group's time. Default 1000. With zero, no lease is ever held.
     pub drift_parts: u64,
 }
 
@@ -48,7 +48,7 @@ impl Config {
     }
 
     /// The same configuration for a clock that loses up to this many parts per million against the group's
-    /// civil clocks. Above half a million, no lease is ever held.
+    /// time. Above half a million, no lease is ever held.
     #[must_use]
     pub const fn with_drift(self, per_million: u32) -> Self {
         let drift_parts = match 1_000_000_u64.checked_div(per_million as u64) {

@@ -9,39 +9,28 @@
 //!
 //! # Why two holders never overlap
 //!
-//! Let `m` be the clock's [`max_offset`](crate::hlc::Config::max_offset). The civil clocks of any
-//! two members differ by at most `m`, and a quorum accepts stamps that are at most `m` ahead.
+//! Timestamps come from the members' steady clocks, which count monotonic time. No timestamp is decided before the steady clock of a
+//! correct member has reached it. `src/steady/mod.rs` has the rule and its proof, which uses no value of a wall clock.
 //!
-//! 1. An entry grants or renews a lease for the duration `d`. Its leader gave it a stamp that is
-//!    not below the leader's civil clock, after the holder had sent its request.
-//! 2. The scope can be granted again when the stamp of a later entry is `d + guard` higher. A
-//!    member that acknowledged this entry saw the stamp at most `m` ahead of its own clock, which
-//!    is at most `m` ahead of the first leader's clock. So at least `d + guard - 2m` have passed on
-//!    the first leader's clock, minus a millisecond because stamps are rounded down to
-//!    milliseconds.
+//! Let `m` be the clock's [`max_offset`](crate::hlc::Config::max_offset).
+//!
+//! 1. An entry grants or renews a lease for the duration `d`. A correct member that has the entry is ahead of its timestamp by at most
+//!    `2m`, plus the time since the holder sent its request.
+//! 2. The scope can be granted again when the timestamp of a later entry is `d + guard` higher. So at least `d + guard - 2m` have
+//!    passed since the request, minus a millisecond because timestamps are rounded down.
 //! 3. The holder stops using the lease `d - margin` after it *sent* the request, minus the time
-//!    that its monotonic clock may lose against the civil clocks.
+//!    that its monotonic clock may lose against the steady clocks.
 //!
 //! So `guard + margin >= 2m + 1 ms` is enough, and [`holder::Config::beside`] computes the margin.
 //! A stale or slow leader changes nothing, because only the stamps of committed entries count. The
 //! grace period after a change of leaders only makes a lease longer in the table, and the holder
 //! does not rely on it.
 //!
-//! In a [`Council`](crate::council::Council) the primary may lie, so the members check both ends. A grant's stamp is at most `m` before
-//! its request was sent, by the clock of one correct member. A later stamp is committed only when the clock of a correct member has
-//! reached it. These two clocks differ by at most `m`, so the sum is again `2m`.
+//! A [`Council`](crate::council::Council) of a [`Table`] needs [`with_steady_clock`](crate::council::Council::with_steady_clock). Without
+//! that it follows its wall clocks, and its leases end early if the clocks of a quorum are set forward.
 //!
-//! In a group with Raft, if civil clocks are set forward, even all at once, stamps do not follow while a lease is held
-//! ([`StateMachine::MEASURES_TIME`](crate::StateMachine::MEASURES_TIME)). They gain at most one part
-//! in 4000 on the monotonic clocks, which is part of the drift that holders assume. A council
-//! follows its civil clocks, so its leases end early if the clocks of a quorum are set forward.
-//!
-//! Three cases are not covered. The first is a leader whose clock is off by more than `m`. (A leader
-//! without a clock takes the time from the stamps that it has received, and these must not be off
-//! by more than `m` either.) The second is a leader that started after its civil clock was set
-//! forward, and that neither its log nor a vote has told so. The third is a holder whose process is paused between
-//! its check of the time and its use of the resource. To be safe in all cases, let the resource
-//! check the token with a [`Fence`].
+//! A holder whose process is paused between its check of the time and its use of the resource is not covered. To be safe then too,
+//! let the resource check the token with a [`Fence`].
 //!
 //! ```
 //! use quorate::hlc::Stamp;

@@ -83,7 +83,7 @@ impl Context<'_> {
             None => {
                 let last = replica.applied();
                 let entry = EntryId::new(term, last.entry.index.next());
-                let stamp = replica.clock().clone().stamp(self.now).unwrap_or(last.stamp);
+                let stamp = replica.time(self.now).plus(1);
                 let at = Position { entry, stamp };
                 self.try_out(replica, (client, at), command)
             }

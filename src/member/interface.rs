@@ -184,7 +184,7 @@ pub enum RecoverError {
     OtherNode(NodeId),
     /// The files were written with another [`Config`], or with other modes.
     OtherConfig,
-    /// A [`Hybrid`] member was given no wall clock. It could not tell whether a leader lies about the time.
+    /// No member returns this. A [`Hybrid`] member of version 0.1.2 needed a wall clock.
     NoWallClock,
     /// Bytes that were durable have changed, or the files are no member's.
     Damaged,

@@ -16,7 +16,7 @@
 //! | Confirm an [`Output::Sync`] only after an fsync of both files. If a write or an fsync fails, drop the member. | Answered commands, after a power failure. |
 //! | Run one member at a time on these files. | Both runs vote, and overwrite each other's records. |
 //! | Say truly which node has sent a frame or an answer, and drop damaged ones. Where anybody may lie, that needs authenticated channels, such as TLS. | Everything: one liar could speak for all members. |
-//! | Give [`Input::Tick`] when the [deadline](Machine::deadline) has passed. Give a monotonic clock, and the wall clock. Only Raft alone can do without that. | Progress. |
+//! | Give [`Input::Tick`] when the [deadline](Machine::deadline) has passed. Give a monotonic clock, and the wall clock if there is one. | Progress. |
 //! | Give each start of a member or a client a new random number. | A late frame or an erased disk goes unnoticed. |
 //!
 //! Frames, requests and answers may be lost, doubled, reordered and late. The host decides which nodes and clients it lets in.
@@ -97,6 +97,7 @@ pub(crate) mod sandbox;
 mod step;
 mod tickets;
 mod waiting;
+mod wall_clock;
 
 pub use client::Client;
 pub use config::{Config, ConfigError, Node, Start};
@@ -230,6 +231,12 @@ impl<M: Mode> Member<M> {
     /// The last entry that this member has applied.
     pub fn applied(&self) -> Position {
         self.mode.replica().applied()
+    }
+
+    /// The [group's time](crate::replica::Replica::time) at present, as this member knows it. Compare timestamps with this, and not with a
+    /// wall clock.
+    pub fn time(&self, now: Now) -> crate::hlc::Stamp {
+        self.mode.replica().time(now)
     }
 
     /// The leader of Raft, if this member knows one.

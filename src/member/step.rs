@@ -96,6 +96,7 @@ impl<M: Mode> Member<M> {
             if cx.submit(mode) {
                 mode.settle(cx);
             }
+            cx.watch_wall_clock(mode);
         }
         // The replica's log may be ahead of such a state, and what the step has concluded from both is wrong. So it ends like a crash.
         let unusable = mode.why_unusable().or(cx.waiting.trials.why_unusable());

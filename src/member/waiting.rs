@@ -4,6 +4,7 @@ use super::encoded::{Command, Encoded};
 use super::growth::Trials;
 use super::mode::Context;
 use super::requests::{Caller, Reply};
+use super::wall_clock::WallClockWatch;
 use super::{Mode, Output, State};
 use crate::bounded::{List, Ring};
 use crate::id::{ClientId, Index};
@@ -27,6 +28,7 @@ pub(super) struct Waiting {
     next_read: u64,
     reads: Ring<(Read, u64), { MOST.window }>,
     pub(super) trials: Trials,
+    pub(super) wall_clock: WallClockWatch,
 }
 
 impl Waiting {

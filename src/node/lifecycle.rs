@@ -27,7 +27,7 @@ impl<S: StateMachine> Node<S> {
             now: Instant::ORIGIN,
             groups: Groups::new(),
             timers: Timers::new(),
-            sweep: Sweep { next: 0, left: 0, at: Instant::ORIGIN, wall_ahead: u64::MAX },
+            sweep: Sweep { next: 0, left: 0, at: Instant::ORIGIN },
             max_replica_outputs: 0,
             defers_commits: None,
             election_timeout: SharedTimeout::NONE,

@@ -27,8 +27,7 @@
 //!    [`Suspect`](replica::Input::Suspect). The node checks this after each step of the group. When
 //!    the detector begins to suspect a node, a sweep checks all groups, a few with each tick. The
 //!    check uses the detector's present verdict and nothing is queued, so a node that has recovered
-//!    meanwhile is not suspected. A wall clock that is set forward starts a sweep too, so that each
-//!    leader with a lease tells its log.
+//!    meanwhile is not suspected.
 //! 5. The detector watches exactly the nodes of the open groups. A change takes effect with the
 //!    next tick.
 //!
@@ -138,7 +137,7 @@ impl<S: StateMachine> Node<S> {
                 self.step_detector(detector::Input::Peers(&self.peers.nodes()), out);
             }
             Due::Detector => self.step_detector(detector::Input::Tick, out),
-            Due::Sweep => self.sweep(now),
+            Due::Sweep => self.sweep(),
             Due::Group(place) => {
                 let suspected =
                     self.groups.get(place).and_then(|hosted| self.suspected_leader(hosted));
@@ -242,9 +241,6 @@ impl<S: StateMachine> Machine for Node<S> {
             }
         };
         self.now = latest;
-        if S::MEASURES_TIME {
-            self.watch_wall_clock(now);
-        }
         if let Some(place) = stepped {
             self.schedule(place);
         }

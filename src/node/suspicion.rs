@@ -6,12 +6,9 @@ use crate::id::Slot;
 use crate::machine::{Machine, Outbox};
 use crate::membership::detector::{self, Verdict};
 use crate::state_machine::StateMachine;
-use crate::time::{Instant, Now, Span};
+use crate::time::{Instant, Now};
 
-/// A sweep begins each time that the wall clock has gained so much on the monotonic one.
-const GAIN: Span = Span::millis(10);
-
-/// A sweep over all groups after the detector has begun to suspect a node, or the wall clock was set forward.
+/// A sweep over all groups after the detector has begun to suspect a node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Sweep {
     /// The place of the next group to check, and how many are left. The sweep wraps around at the
@@ -20,8 +17,6 @@ pub(super) struct Sweep {
     pub(super) left: usize,
     /// When it last made progress.
     pub(super) at: Instant,
-    /// The least that the wall clock was ahead of the monotonic one since it last caused a sweep, in microseconds.
-    pub(super) wall_ahead: u64,
 }
 
 impl<S: StateMachine> Node<S> {
@@ -49,19 +44,8 @@ impl<S: StateMachine> Node<S> {
         }
     }
 
-    /// Starts a sweep if the wall clock was set forward, because a quiesced group takes no step in which it could notice that.
-    pub(super) fn watch_wall_clock(&mut self, now: Now) {
-        let Some(wall) = now.wall else { return };
-        let ahead = wall.as_micros().saturating_sub(now.mono.as_micros());
-        if ahead.saturating_sub(self.sweep.wall_ahead) >= GAIN.as_micros() {
-            self.sweep =
-                Sweep { left: self.groups.len(), at: self.now, wall_ahead: ahead, ..self.sweep };
-        }
-        self.sweep.wall_ahead = self.sweep.wall_ahead.min(ahead);
-    }
-
-    /// Checks the next groups. One becomes due if its leader's node is suspected, or if its log must say that the time is held back.
-    pub(super) fn sweep(&mut self, now: Now) {
+    /// Checks the next groups. One becomes due if its leader's node is suspected.
+    pub(super) fn sweep(&mut self) {
         self.sweep.at = self.now;
         for _ in 0..Self::STRIDE.min(self.sweep.left) {
             self.sweep.left = self.sweep.left.saturating_sub(1);
@@ -73,9 +57,6 @@ impl<S: StateMachine> Node<S> {
                     self.election_timeout.apply(self.now, &mut it.replica);
                 }
                 self.schedule(place);
-                if self.groups.get(place).is_some_and(|it| it.replica.lacks_mark(now)) {
-                    self.timers.set(place, Some(self.now));
-                }
             }
         }
     }

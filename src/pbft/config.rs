@@ -57,6 +57,9 @@ pub struct Config {
     /// A member without a civil clock relies on the others: `2f + 1` members
     /// should have one, or the group stops when `f` of those have failed. If the state measures
     /// time, such a member proposes nothing, so its turn as primary costs a view change.
+    ///
+    /// None of this holds in a council [with a steady clock](crate::council::Council::with_steady_clock). There a member's clock may be
+    /// ahead of a new timestamp by twice this, and no member needs a wall clock.
     pub max_offset: Span,
 }
 

@@ -125,7 +125,7 @@ pub use new_view::{Beginning, select};
 pub use output::Output;
 #[cfg(feature = "alloc")]
 pub use owned::OwnedInput;
-pub(crate) use stamps::{Known, MOST_STAMPS};
+pub(crate) use stamps::{Known, MOST_STAMPS, Reach};
 pub use statement::{CLIENT, Scope, Statement};
 
 use crate::bounded::List;
@@ -176,6 +176,7 @@ pub struct Pbft {
     config: Config,
     now: Instant,
     wall: Option<Wall>,
+    reach: Option<Reach>,
     /// Whether the state measures time by the stamps. See `stamps`.
     measures_time: bool,
     /// Whether it never looks at them.
@@ -250,6 +251,7 @@ impl Pbft {
         Self {
             now: Instant::ORIGIN,
             wall: None,
+            reach: None,
             measures_time: false,
             ignores_time: false,
             view: View::ZERO,

@@ -117,7 +117,8 @@ impl Pbft {
         // checked: this member votes late, so that it can go on to later positions.
         let is_settled = index <= self.opened.max(self.committed);
         let is_allowed = is_settled || self.allows_stamp(index, value.stamp);
-        if !is_allowed && self.announced.stamp_rejected < index && self.wall.is_some() {
+        let is_early = !is_allowed && self.doubts_stamp(index, value.stamp);
+        if is_early && self.announced.stamp_rejected < index {
             self.announced.stamp_rejected = index;
             out.event(Event::StampTooEarly { index });
         }

@@ -1,5 +1,8 @@
 //! Which stamps a member accepts, so that the primary cannot choose the time.
 //!
+//! A council that has a [steady clock](crate::steady) gives the protocol its [`Reach`]. The rest of this file is for groups that may have
+//! programs up to version 0.1.2, and for [`Pbft`] alone. It relies on the wall clocks.
+//!
 //! Let `m` be [`max_offset`](super::Config::max_offset), by which the clocks of correct members differ at most. Every stamp is near
 //! the clocks of the members that vote for it, but may be older if the state [ignores time](crate::StateMachine::IGNORES_TIME).
 //! If the state [measures time](crate::StateMachine::MEASURES_TIME), two more rules hold:
@@ -26,7 +29,51 @@ pub(crate) struct Known {
     pub(crate) since: Instant,
 }
 
+/// The stamps that a member with a steady clock may propose or prepare. One that may get such a clock with a position that it has not executed
+/// yet is limited in its pipeline too.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(crate) struct Reach {
+    /// What that clock shows, once the member goes by it.
+    pub(crate) clock: Option<Stamp>,
+    /// The first position that is not executed.
+    pub(crate) next: Index,
+    /// The highest stamp of any later position. A position before it may still clamp the clock, though not below this. Without this limit a
+    /// primary could pipeline a grant that is dated back, and a successor that ends the lease.
+    pub(crate) pipelined: Stamp,
+}
+
+impl Reach {
+    pub(crate) fn latest(&self, index: Index) -> Stamp {
+        let clock = self.clock.unwrap_or(Stamp::MAX);
+        if index <= self.next { clock } else { clock.min(self.pipelined) }
+    }
+
+    /// All stamps of the position count, or a primary could gain a millisecond with each position.
+    pub(crate) fn allows(&self, index: Index, stamp: Stamp) -> bool {
+        stamp.plus(MOST_STAMPS).millis() <= self.latest(index).millis()
+    }
+}
+
 impl Pbft {
+    fn steady_reach(&self) -> Option<Reach> {
+        self.reach.filter(|it| it.clock.is_some())
+    }
+
+    /// Whether a clock is why this member has not voted for the next proposal, and not the pipeline.
+    pub(super) fn doubts_stamp(&self, index: Index, stamp: Stamp) -> bool {
+        match self.steady_reach() {
+            Some(_) => self.waits_for_clock(),
+            None => self.wall.is_some() && self.reach.is_none_or(|it| it.allows(index, stamp)),
+        }
+    }
+
+    /// Whether this member has not voted for the next proposal, because its steady clock has not reached the stamp.
+    pub(crate) fn waits_for_clock(&self) -> bool {
+        let proposal = self.window.at(self.voted.next()).and_then(|it| it.proposal);
+        self.is_active()
+            && self.reach.zip(proposal).is_some_and(|(it, value)| !it.allows(it.next, value.stamp))
+    }
+
     /// Applies the rules for a state that measures time. Proposals then need a [`Known`] with their payload.
     pub(crate) const fn measure_time(&mut self) {
         self.measures_time = true;
@@ -73,14 +120,20 @@ impl Pbft {
         let Some(now) = self.clock() else { return is_vouched_for() };
         let most = self.config.max_offset;
         let is_recent = self.ignores_time || now.since(stamp) <= most.plus(self.timeout());
-        let is_near = stamp.since(now) <= most && is_recent;
+        if let Some(reach) = self.steady_reach() {
+            return (reach.allows(index, stamp) && (self.measures_time || is_recent))
+                || is_vouched_for();
+        }
+        let is_in_reach = self.reach.is_none_or(|it| it.allows(index, stamp));
+        let is_near = stamp.since(now) <= most && is_recent && is_in_reach;
         is_near && (!self.measures_time || instance.is_timely || is_vouched_for())
     }
 
     /// How long this member must still wait with its certificate for the stamps of a position, and so with its `Commit` vote. Each quorum has a correct
     /// member with a clock. A value that is committed has waited already.
     pub(super) fn wait_for(&self, index: Index, stamp: Stamp) -> Option<Span> {
-        let now = self.clock().filter(|_| self.measures_time && index > self.committed)?;
+        let waits = self.measures_time && self.steady_reach().is_none() && index > self.committed;
+        let now = self.clock().filter(|_| waits)?;
         let last = stamp.plus(MOST_STAMPS);
         Some(last.since(now)).filter(|it| *it > Span::ZERO)
     }

@@ -1,6 +1,6 @@
 //! A step of a member: it passes the input to the rule that handles it, and advances the protocol.
 
-use super::{Input, Known, Message, Output, Pbft, Verified, status};
+use super::{Input, Known, Message, Output, Pbft, Reach, Verified, status};
 use crate::event::{Event, Ignored, Stopped, ViewLeft};
 use crate::limits::{Limit, REQUESTS};
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
@@ -16,7 +16,7 @@ impl Machine for Pbft {
         input: Input<'_>,
         out: &mut X,
     ) -> Result<(), Refused> {
-        self.step_knowing(now, input, None, out)
+        self.step_knowing(now, input, (None, None), out)
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -40,16 +40,17 @@ impl Machine for Pbft {
 }
 
 impl Pbft {
-    /// A step in which this member also learns since when it knows the requests of a payload.
+    /// A step in which this member also learns since when it knows the requests of a payload, and what its steady clock allows.
     pub(crate) fn step_knowing<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
         input: Input<'_>,
-        known: Option<Known>,
+        (known, reach): (Option<Known>, Option<Reach>),
         out: &mut X,
     ) -> Result<(), Refused> {
         check_outbox(out, self.max_outputs())?;
         self.check(&input)?;
+        self.reach = reach;
         self.note_time(now, out);
         let before = self.progress();
         match input {

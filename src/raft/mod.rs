@@ -283,6 +283,11 @@ impl Raft {
         matches!(self.role, Role::Leader(_))
     }
 
+    /// Whether this member leads, or has asked for votes in its term.
+    pub(crate) const fn leads_or_campaigns(&self) -> bool {
+        matches!(self.role, Role::Leader(_) | Role::Candidate { .. })
+    }
+
     /// The role in one word: `leader`, `candidate`, `canvasser` (a pre-candidate), `follower` or `stopped`.
     #[must_use]
     pub const fn role(&self) -> &'static str {

@@ -156,7 +156,7 @@ impl Raft {
 
     /// Whether a slot can belong to another member.
     #[inline]
-    pub(super) fn is_other_member(&self, slot: Slot) -> bool {
+    pub(crate) fn is_other_member(&self, slot: Slot) -> bool {
         slot != self.config.me && slot.position() < self.config.limits.members
     }
 

@@ -10,6 +10,7 @@ use crate::machine::{Outbox, Refused};
 use crate::membership::Roster;
 use crate::raft::{self, Snapshot};
 use crate::state_machine::{Position, StateMachine};
+use crate::steady::{Reading, SteadyClock};
 use crate::time::{Instant, Now, Span};
 
 impl<S: StateMachine> Replica<S> {
@@ -17,11 +18,8 @@ impl<S: StateMachine> Replica<S> {
     pub(crate) fn expect_liars(&mut self) {
         self.raft.expect_liars();
         self.evicted = Some(Evicted::new());
-        self.timestamps.ignore_marks();
-        if S::MEASURES_TIME {
-            // Higher timestamps are of entries that were replaced, perhaps by an opening that has stopped the time.
-            self.clock.lower(self.last_stamp());
-        }
+        self.timestamps.steady = self.timestamps.steady.among_liars();
+        self.timestamps.marks = false;
     }
 
     pub(crate) fn take_contradiction(&mut self) -> bool {
@@ -66,17 +64,18 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Appends entries that PBFT has decided, or that another member has sent as such, whatever their timestamps.
-    /// Different entries are replaced. `from` stands for the leader of the epoch's first term, which has none.
+    /// Different entries are replaced. `from` stands for the leader of the epoch's first term, which has none. This member has known all
+    /// their commands for `age`.
     pub(crate) fn append_certified<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
         from: Slot,
         prev: EntryId,
         (term, entries): (Term, &[Entry<S::Command>]),
+        age: Span,
         out: &mut X,
     ) -> Result<(), Refused> {
         let Ok(count) = u32::try_from(entries.len()) else { return Ok(()) };
-        let last = prev.index.plus(u64::from(count));
         let message = raft::Message::Append {
             term: self.raft.term(),
             prev,
@@ -85,15 +84,8 @@ impl<S: StateMachine> Replica<S> {
             commit: Index::ZERO,
             round: 0,
         };
-        let source = Source::Entries(prev.index.next(), entries, last);
+        let source = Source::Entries(prev.index.next(), entries, age);
         self.step_raft(now, raft::Input::Message { from, message }, source, out)?;
-        if self.raft.log().last() == EntryId::new(term, last)
-            && !self.accepts_stamp(now, self.clock.last())
-            && let Some(entry) = entries.last()
-        {
-            // Later timestamps are of entries that were replaced, for example those from a time when this clock was ahead.
-            self.clock.lower(entry.stamp);
-        }
         self.finish(now, out);
         Ok(())
     }
@@ -125,57 +117,17 @@ impl<S: StateMachine> Replica<S> {
         self.proceed(now, out)
     }
 
-    /// The time that this replica reports for the next opening.
-    pub(crate) fn report_time(&mut self, now: Now) -> Stamp {
-        // Not the clock's next timestamp, which a liar's entry has moved.
-        let held = self.stamping_time(now).wall.filter(|_| self.distrusts_timestamps(now));
-        // Nor its last one, which may be from a time when this clock was ahead.
-        let wall = now.wall.map_or(self.clock.last(), |it| Stamp::at_millis(it.as_millis()));
-        let civil = || self.clock.clone().stamp(now).unwrap_or(wall.max(self.applied.stamp));
-        let time = held.map_or_else(civil, |it| Stamp::at_millis(it.as_millis()));
-        self.timestamps.used(self.monotonic(now), time);
-        time
+    pub(crate) const fn steady_clock(&self) -> &SteadyClock {
+        &self.timestamps.steady
     }
 
-    /// Whether the group's time is held back among liars. Entries are then checked against it and do not move it, because a liar
-    /// could end every lease with a timestamp of civil time.
-    #[inline]
-    pub(super) fn distrusts_timestamps(&self, now: Now) -> bool {
-        S::MEASURES_TIME && self.raft.has_liars() && self.timestamps.is_held_back(now)
+    pub(crate) const fn steady_clock_mut(&mut self) -> &mut SteadyClock {
+        &mut self.timestamps.steady
     }
 
-    /// Whether a timestamp that no opening has certified is not too far ahead.
-    #[inline]
-    pub(crate) fn accepts_stamp(&self, now: Now, stamp: Stamp) -> bool {
-        let now = if self.distrusts_timestamps(now) { self.timestamps.steady(now) } else { now };
-        self.clock.check(now, stamp).is_ok()
-    }
-
-    /// Whether the civil clock is so far behind the last timestamp that this member refuses all new entries.
-    pub(crate) fn is_clock_set_back(&self, now: Now) -> bool {
-        self.clock.check(now, self.clock.last()).is_err()
-    }
-
-    /// Takes the time that the reports have decided.
-    pub(crate) fn follow_reports(&mut self, now: Now, time: Stamp) {
-        self.timestamps.reached(self.monotonic(now), time);
-    }
-
-    /// Takes the time that a correct member has told.
-    pub(crate) fn follow_members(&mut self, now: Now, time: Stamp) {
-        self.timestamps.go_on_from(self.monotonic(now), time);
-    }
-
-    /// Lets the group's time be civil time.
-    pub(crate) const fn return_to_civil_time(&mut self) {
-        self.timestamps.release();
-    }
-
-    /// Keeps the group's time so far behind the civil clock, as it was before a restart.
-    pub(crate) fn hold_back(&mut self, now: Now, by: Span) {
-        if S::MEASURES_TIME {
-            self.timestamps.hold_back(self.monotonic(now), by, self.clock.last());
-        }
+    /// Accepts the timestamps up to a time that a correct member has reached.
+    pub(crate) const fn accept_stamps_until(&mut self, time: Reading) {
+        self.timestamps.vouched = time;
     }
 
     /// Drops all entries after `last`, and goes back to the state of the snapshot at the log start, or to

@@ -4,6 +4,8 @@ use crate::raft;
 
 /// The header of a message between replicas. Entries and snapshot bytes travel beside it.
 ///
+/// Members also tell each other the time with it: such a header has a `Conflict` of term zero. A host passes all fields on unchanged.
+///
 /// ```
 /// # use quorate::{codec::{Codec, NoRoom}, lease::Table, replica::{Header, Replica}};
 /// /// The bytes of a message that has no part of a snapshot.
@@ -21,10 +23,10 @@ pub struct Header {
     /// Raft's message.
     pub message: raft::Message,
     /// The sender refuses the receiver's newest entries for now, because their timestamps are too far ahead
-    /// of its clock. With a vote: the sender [holds the group's time back](super::Replica::held_back).
+    /// of its clock.
     pub early: bool,
     /// The entries themselves are left out, and only Raft's message is sent, because the receivers are
-    /// witnesses. With an acknowledgement of a member that is no witness: it holds the group's time back.
+    /// witnesses. With the reply to a pre-vote: the sender tells the time, which programs up to version 0.1.2 do not.
     pub bare: bool,
 }
 

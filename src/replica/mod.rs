@@ -11,9 +11,7 @@
 //!
 //! **Rules,** each in one place:
 //!
-//! - A follower accepts no entry whose timestamp is too far ahead of its clock, unless the entry is
-//!   committed: `receive`.
-//! - Timestamps do not outrun monotonic time while the state measures time: `timestamps`.
+//! - Timestamps do not outrun monotonic time while the state measures time: `timestamps`, `words`.
 //! - Entries are applied in order, once, when Raft reports them as committed: `apply`.
 //! - A command takes effect once for its session and number: `session`.
 //! - A read is served once everything is applied that was committed when its round ended:
@@ -55,8 +53,6 @@
 //! | `Reading`, `Readable`, `Unreadable` | answers reads, or asks again | |
 //! | `Leading`, `Following { leader }` | tells clients whom to ask | |
 //! | `NotTransferred` | reports that a leadership transfer did not happen | |
-//!
-//! If the state has leases, call `trust_wall_clock_since` after the last `replay`. Otherwise a clock that was set forward meanwhile ends them early.
 //!
 //! Two choices save steps and messages when requests come one after another:
 //!
@@ -105,6 +101,7 @@ mod snapshot;
 mod step;
 mod timestamps;
 pub mod witness;
+mod words;
 
 pub use backup::base_of;
 pub(crate) use duplicate::Duplicate;
@@ -209,8 +206,8 @@ pub struct Replica<S: StateMachine> {
     exists: Exists,
     raft: Raft,
     window: Window<S::Command>,
+    /// Has the last timestamp.
     clock: Clock,
-    /// The group's time, if the state measures time. Otherwise it stays unknown, and civil time counts.
     timestamps: Timestamps,
     sessions: Sessions<S::Response>,
     /// `None` unless members may lie.
@@ -387,7 +384,7 @@ impl<S: StateMachine> Replica<S> {
         &self.raft
     }
 
-    /// The clock.
+    /// A clock whose last timestamp is that of the log. New timestamps come from the [group's time](Self::time).
     #[must_use]
     pub const fn clock(&self) -> &Clock {
         &self.clock

@@ -22,6 +22,9 @@ impl<S: StateMachine> Replica<S> {
         let propose = raft::Input::Propose { count };
         self.raft.check(&propose)?;
         self.check_weight(requests)?;
+        if self.must_drain_log(self.monotonic(now)) {
+            return Err(Refused::Full(Limit::Entries));
+        }
         let stamp = self.stamps(now, u64::from(count)).map_err(Refused::Clock)?;
         let index = self.raft.log().last().index.next();
         let source = Source::Requests(stamp, index, requests);
@@ -33,6 +36,7 @@ impl<S: StateMachine> Replica<S> {
         let first = EntryId::new(self.raft.term(), index);
         out.push(Output::Submitted { first, count });
         self.finish(now, out);
+        self.ask_for_time(now, out);
         Ok(())
     }
 
@@ -61,7 +65,7 @@ impl<S: StateMachine> Replica<S> {
         Ok(())
     }
 
-    /// Proposes what this leader has to propose itself: the next step of the roster, a timestamp with or without a mark, or else a due command.
+    /// Proposes what this leader has to propose itself: the next step of the roster, or else a due command.
     #[inline(never)]
     pub(super) fn propose_own<X: Outbox<Output> + ?Sized>(
         &mut self,
@@ -71,12 +75,14 @@ impl<S: StateMachine> Replica<S> {
         let now = self.monotonic(now);
         let has_changed = self.take_roster_step(now, out)?;
         let is_due = self.next_due(now).is_some_and(|at| at <= now.mono);
-        let Some((stamp, command)) = self.state.due().filter(|_| is_due) else { return Ok(()) };
+        let Some((_, command)) = self.state.due().filter(|_| is_due) else { return Ok(()) };
         // If the command cannot be proposed now, it is tried again a heartbeat later.
         self.due_retry_at = now.mono.after(self.raft.config().heartbeat);
-        let here = self.clock.clone().stamp(self.timestamps.steady(now));
-        let body = if here.is_ok_and(|it| stamp < it) { Body::Due(command) } else { Body::Barrier };
-        if has_changed || self.spares_log() { Ok(()) } else { self.propose(now, &body, out) }
+        if has_changed || self.spares_log() {
+            Ok(())
+        } else {
+            self.propose(now, &Body::Due(command), out)
+        }
     }
 
     /// Proposes an entry of the leader's own, if that is possible now.
@@ -87,8 +93,9 @@ impl<S: StateMachine> Replica<S> {
         out: &mut X,
     ) -> Result<(), Refused> {
         let propose = raft::Input::Propose { count: 1 };
-        if self.raft.check(&propose).is_ok() && self.stamps(now, 1).is_ok() {
-            let stamp = self.clock.last();
+        if self.raft.check(&propose).is_ok()
+            && let Ok(stamp) = self.stamps(now, 1)
+        {
             self.step_raft(now, propose, Source::Own(stamp, body), out)?;
             self.last_own_entry = self.raft.log().last().index;
         }
@@ -107,11 +114,8 @@ impl<S: StateMachine> Replica<S> {
         if self.raft.has_liars() && self.applied.entry.term != self.raft.term() {
             return None;
         }
-        // Without a timestamp the command cannot be proposed. The next heartbeat tries again.
-        let steady = self.timestamps.steady(now);
-        let here = self.clock.clone().stamp(steady).ok()?;
-        let is_due = stamp < here || (S::MEASURES_TIME && self.is_mark_outdated(now, steady, here));
-        let wait = if is_due { Span::ZERO } else { stamp.since(here).plus(Span::millis(1)) };
+        let here = self.timestamps.next(&self.clock, now);
+        let wait = if stamp < here { Span::ZERO } else { stamp.since(here).plus(Span::millis(1)) };
         Some(now.mono.after(wait).max(self.due_retry_at))
     }
 }

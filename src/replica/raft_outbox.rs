@@ -7,14 +7,14 @@ use crate::id::{Index, Members};
 use crate::machine::Outbox;
 use crate::raft::{self, Write};
 use crate::state_machine::StateMachine;
-use crate::time::Now;
+use crate::time::{Now, Span};
 
 /// Where the payloads come from for entries that Raft appends in this step.
 pub(super) enum Source<'a, C> {
     /// There are none. Raft itself only appends no-op entries and configuration changes.
     Nothing,
-    /// A leader's message: its entries, the index of the first, and the last index whose timestamp may be long past.
-    Entries(Index, &'a [Entry<C>], Index),
+    /// A leader's message: the index of its first entry, the entries, and for how long this member has known their commands.
+    Entries(Index, &'a [Entry<C>], Span),
     /// Clients' requests: the timestamp and the index of the first, and the requests.
     Requests(Stamp, Index, &'a [Request<C>]),
     /// An entry that this leader proposes itself, with its timestamp.
@@ -34,10 +34,7 @@ impl<C> Clone for Source<'_, C> {
 pub(super) struct RaftOutbox<'a, S: StateMachine, X: ?Sized> {
     pub(super) window: &'a mut Window<S::Command>,
     pub(super) clock: &'a mut Clock,
-    /// The group's time, if the state measures time.
     pub(super) timestamps: &'a mut Timestamps,
-    /// Whether that time follows the entries.
-    pub(super) follows_entries: bool,
     pub(super) from_raft: &'a mut FromRaft,
     pub(super) source: Source<'a, S::Command>,
     /// The members that receive no payloads.
@@ -66,15 +63,8 @@ impl<S: StateMachine, X: Outbox<Output> + ?Sized> Outbox<raft::Output> for RaftO
                 self.out.push(Output::Persist { receipt, write });
             }
             raft::Output::Send { to, message } => {
-                let early = match message {
-                    raft::Message::VoteReply { .. } if S::MEASURES_TIME => {
-                        self.timestamps.has_to_tell(self.now)
-                    }
-                    _ => self
-                        .from_raft
-                        .refusing
-                        .is_some_and(|term| term.get() == message.term().number()),
-                };
+                let refusing = self.from_raft.refusing;
+                let early = refusing.is_some_and(|term| term.get() == message.term().number());
                 let brings_entries = match message {
                     raft::Message::Append { count, .. } => count > 0,
                     raft::Message::Configure { .. } => true,
@@ -83,10 +73,8 @@ impl<S: StateMachine, X: Outbox<Output> + ?Sized> Outbox<raft::Output> for RaftO
                 let bare = if brings_entries { to.shared(self.witnesses) } else { Members::NONE };
                 let to = to.minus(bare);
                 if !to.is_empty() {
-                    let holds_back = S::MEASURES_TIME
-                        && matches!(message, raft::Message::Matched { .. })
-                        && self.timestamps.has_to_tell(self.now);
-                    let header = Header { message, early, bare: holds_back };
+                    let is_pre_vote = matches!(message, raft::Message::PreVoteReply { .. });
+                    let header = Header { message, early, bare: is_pre_vote };
                     self.out.push(Output::Send { to, header });
                 }
                 if !bare.is_empty() {
@@ -153,20 +141,17 @@ impl<S: StateMachine, X: ?Sized> RaftOutbox<'_, S, X> {
         if last > self.window.last() {
             newest = self.append_own_entries(last, is_change);
         }
-        // Timestamps rise along the log, so observing the last one is enough.
-        if let Some(stamp) = newest
-            && self.clock.observe(self.now, stamp).is_err()
-        {
-            self.clock.raise(stamp); // The entry is committed, or this member's own.
+        let Some(newest) = newest else { return };
+        // A member's own timestamps are within the slack of its clock.
+        if let Source::Entries(.., age) = self.source {
+            let oldest = if first == last {
+                newest
+            } else {
+                self.window.get(first).map_or(newest, |it| it.stamp)
+            };
+            self.timestamps.steady.clamp(self.now, oldest, newest, age);
         }
-        if let Some(stamp) = newest.filter(|_| S::MEASURES_TIME && self.follows_entries) {
-            let is_new = !matches!(self.source, Source::Entries(_, _, commit) if last <= commit);
-            self.timestamps.appended(self.now, stamp, is_new);
-            if self.timestamps.is_told_by(stamp) && matches!(self.source, Source::Entries(..)) {
-                self.clock.go_on_from(self.now, stamp);
-                self.timestamps.go_on_from(self.now, stamp);
-            }
-        }
+        self.clock.go_on_from(self.now, newest);
     }
 
     /// Fills the window up to `last` with entries of this member, and returns the last timestamp.
@@ -189,10 +174,10 @@ impl<S: StateMachine, X: ?Sized> RaftOutbox<'_, S, X> {
             }
             _ => Body::Barrier,
         };
-        // The timestamp must be above that of the entry before, even if this clock is wrong.
-        let last = self.clock.last();
-        let stamp =
-            self.timestamps.make(self.clock, self.now, 1).ok().or(last.next()).unwrap_or(last);
+        self.timestamps.steady.slew(self.now);
+        let next = self.timestamps.next(self.clock, self.now);
+        let stamp = if self.timestamps.marks { next.first_marked(1) } else { next };
+        self.clock.raise(stamp);
         Entry { stamp, body }
     }
 }

@@ -6,11 +6,11 @@ use super::raft_outbox::Source;
 use super::{Entry, Header, Output, Replica};
 use crate::event::{Event, Ignored};
 use crate::hlc::Stamp;
-use crate::id::{EntryId, Index, Slot, Term};
+use crate::id::{EntryId, Index, Members, Slot, Term};
 use crate::machine::{Outbox, Refused};
 use crate::raft;
 use crate::state_machine::StateMachine;
-use crate::time::Now;
+use crate::time::{Now, Span};
 
 impl<S: StateMachine> Replica<S> {
     /// Takes the step for a message.
@@ -48,10 +48,7 @@ impl<S: StateMachine> Replica<S> {
                     out.event(Event::Ignored { from, why: Ignored::Malformed });
                     return Ok(());
                 }
-                // A liar could set the group's time back with a new entry, and forward again once a lease is granted.
-                let is_trusted = !(S::MEASURES_TIME && self.raft.has_liars());
-                let old = if is_trusted { commit } else { Index::new(u64::MAX) };
-                source = Source::Entries(prev.index.next(), entries, old);
+                source = Source::Entries(prev.index.next(), entries, Span::ZERO);
                 let taken =
                     self.acceptable_entries(self.monotonic(now), term, prev, commit, entries, out);
                 if taken < count {
@@ -66,7 +63,7 @@ impl<S: StateMachine> Replica<S> {
                     return Ok(());
                 }
                 let commit = if committed { prev.index.next() } else { Index::ZERO };
-                source = Source::Entries(prev.index.next(), entries, commit);
+                source = Source::Entries(prev.index.next(), entries, Span::ZERO);
                 if self.acceptable_entries(self.monotonic(now), term, prev, commit, entries, out)
                     == 0
                 {
@@ -79,23 +76,28 @@ impl<S: StateMachine> Replica<S> {
                 out.event(Event::Ignored { from, why: Ignored::Malformed });
                 return Ok(());
             }
+            raft::Message::Conflict { term: Term::ZERO, .. } => {
+                header.word().into_iter().for_each(|word| self.hear_time(now, from, word, out));
+                return Ok(());
+            }
             raft::Message::Matched { term, .. } | raft::Message::Conflict { term, .. }
                 if term == self.raft.term() =>
             {
                 let others = self.refused_by.without(from);
                 self.refused_by = if header.early { others.with(from) } else { others };
-                if S::MEASURES_TIME && matches!(header.message, raft::Message::Matched { .. }) {
-                    let is_witness = || self.raft.configuration().witnesses().contains(from);
-                    self.timestamps.hear(from, header.bare && !is_witness());
-                }
             }
-            raft::Message::VoteReply { term, .. }
-                if S::MEASURES_TIME
-                    && header.early
-                    && term == self.raft.term()
-                    && !self.raft.leads() =>
+            raft::Message::PreVoteReply { .. } if !self.raft.has_liars() => {
+                self.timestamps.note_program(from, header.bare);
+            }
+            raft::Message::VoteReply { .. } if !self.raft.has_liars() => {
+                self.timestamps.note_vote(from);
+                self.prepare_to_lead(now);
+            }
+            // The word leaves before the vote, because the first entry of the new leader sets the clocks of its followers.
+            raft::Message::PreVote { last, .. } | raft::Message::Vote { last, .. }
+                if last >= self.raft.log().last() && self.raft.is_other_member(from) =>
             {
-                self.doubt_wall_clock(now);
+                self.tell_time(now, Members::only(from), false, out);
             }
             _ => {}
         }
@@ -122,12 +124,13 @@ impl<S: StateMachine> Replica<S> {
         let (before, input) = (raft.incoming(), raft::Input::Message { from, message: *message });
         raft.take_slow_path(raft_out.now, input, &mut raft_out)?;
         self.match_log();
+        self.ask_for_time(now, out);
         self.receive_chunk(now, before, chunk, out)
     }
 
     /// How many of a leader's entries this member accepts: those that fit, and whose timestamps are not too
-    /// far ahead of its clock. Committed entries are accepted whatever their timestamp, unless the leader may lie
-    /// about what is committed: one false timestamp would stop this clock for good.
+    /// far ahead. Committed entries are accepted whatever their timestamp, unless the leader may lie
+    /// about what is committed: one false timestamp would end every lease.
     fn acceptable_entries<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
@@ -143,14 +146,19 @@ impl<S: StateMachine> Replica<S> {
         let mut index = prev.index;
         let mut admitted = 0_u32;
         let commit = if self.raft.has_liars() { Index::ZERO } else { commit };
+        let reached = self.timestamps.steady.read(now.mono);
         self.from_raft.refusing = None;
         for entry in entries {
             index = index.next();
             if index > end || entry.stamp <= last_stamp {
                 break;
             }
-            if index > commit && !self.accepts_stamp(now, entry.stamp) {
+            if index > commit
+                && entry.stamp.time() > reached
+                && !self.accepts_stamp(now, entry.stamp)
+            {
                 out.event(Event::StampTooEarly { index });
+                self.timestamps.steady.questions.ask();
                 self.from_raft.refusing = core::num::NonZeroU64::new(term.number());
                 break;
             }

@@ -141,7 +141,6 @@ impl<S: StateMachine> Replica<S> {
             index = index.next();
             let is_next = index == self.window.last().next();
             if is_next && self.raft.log().term_at(index) == Some(term) {
-                self.clock.raise(entry.stamp);
                 self.window.extend(core::iter::once(entry.clone()), S::weight);
             }
         }

@@ -276,7 +276,6 @@ impl<S: StateMachine> Replica<S> {
         self.roster = roster;
         self.applied = Position { entry, stamp };
         self.from_raft.committed = self.from_raft.committed.max(entry.index);
-        self.clock.raise(stamp);
         self.take_stored_time();
         Ok(())
     }

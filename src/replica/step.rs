@@ -128,10 +128,12 @@ impl<S: StateMachine> Replica<S> {
 
     #[inline(never)]
     fn tick<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) -> Result<(), Refused> {
-        // A quiesced follower can ask for a mark only if it wakes up.
-        let leader = self.raft.leader().filter(|_| self.raft.is_quiesced() && self.lacks_mark(now));
-        let input = leader.map_or(raft::Input::Tick, raft::Input::Suspect);
-        self.step_raft(now, input, Source::Nothing, out)?;
+        if self.raft.leader().is_none() {
+            self.prepare_to_lead(now);
+        }
+        self.step_raft(now, raft::Input::Tick, Source::Nothing, out)?;
+        self.follow_wall(self.monotonic(now));
+        self.ask_for_time(now, out);
         self.propose_own(now, out)
     }
 
@@ -168,7 +170,6 @@ impl<S: StateMachine> Replica<S> {
             self.raft.clock_went_back(forward.mono);
         }
         let out = RaftOutbox {
-            follows_entries: !self.distrusts_timestamps(forward),
             window: &mut self.window,
             clock: &mut self.clock,
             timestamps: &mut self.timestamps,
@@ -203,18 +204,20 @@ impl<S: StateMachine> Replica<S> {
         if self.raft.stopped().is_some() {
             return;
         }
-        self.step_down_if_clock_is_wrong(now, out);
+        self.step_down_if_refused(now, out);
         self.take_snapshot(out);
         if before < self.applied.entry.index {
             self.shorten_heavy_log(before, out);
         }
         self.report_reads(out);
         if S::MEASURES_TIME {
-            self.follow_civil_time(now);
-            self.review_who_holds_back();
+            self.follow_wall(now);
         }
         self.due_at = self.next_due(now);
         self.watch_size(out);
+        if S::MEASURES_TIME {
+            self.ask_for_time(now, out);
+        }
     }
 
     /// Stops for good, and reports it to clients whose requests or reads wait. (If Raft itself stops, it does

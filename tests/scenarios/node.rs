@@ -275,7 +275,9 @@ fn a_message_is_delivered_only_to_its_group() {
     let before = node.group(group(1)).unwrap().clone();
     let (mut outputs, events) = step(&mut node, now, pre_vote(group(2), id(1)));
     outputs.retain(|output| matches!(output, Output::Group { .. }));
-    let [Output::Group { group: of, output: replica::Output::Send { to, header } }] = outputs[..]
+    // The first output tells the time.
+    let [_, Output::Group { group: of, output: replica::Output::Send { to, header } }] =
+        outputs[..]
     else {
         panic!("{outputs:?}")
     };

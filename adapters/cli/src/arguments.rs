@@ -15,7 +15,9 @@ pub(crate) use data::{Data, DataOptions};
 #[cfg(feature = "demos")]
 pub(crate) use demo::Demo;
 pub(crate) use lease::{Job, Lease};
-pub(crate) use node::{CopyOption, Recovery, RulesOption, Runtime, RuntimeOption, Signatures};
+pub(crate) use node::{
+    CopyOption, Floor, Recovery, RulesOption, Runtime, RuntimeOption, Signatures,
+};
 #[cfg(feature = "demos")]
 pub(crate) use torture::{Kind, Torture};
 pub(crate) use values::{address, duration, file_name, identity, name, number};

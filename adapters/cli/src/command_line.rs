@@ -3,8 +3,8 @@
 mod environment;
 
 use crate::arguments::{
-    ClientRole, CopyOption, Data, Group, Lease, Recovery, RulesOption, RuntimeOption, Signatures,
-    address, duration, file_name, identity, number,
+    ClientRole, CopyOption, Data, Floor, Group, Lease, Recovery, RulesOption, RuntimeOption,
+    Signatures, address, duration, file_name, identity, number,
 };
 #[cfg(feature = "demos")]
 use crate::arguments::{Demo, Torture};
@@ -156,6 +156,8 @@ pub(crate) enum Command {
         accept_missing: bool,
         #[command(flatten)]
         signatures: Signatures,
+        #[command(flatten)]
+        floor: Floor,
     },
     /// Begin a new group with the data of one stopped node, after most members have lost theirs for good. What only the
     /// others had is lost, and no former member can come back.

@@ -4,8 +4,10 @@ mod holding;
 #[cfg(any(target_os = "linux", target_os = "macos"))]
 mod job;
 mod requests;
+mod time;
 mod watch;
 
+use self::time::GroupTime;
 use crate::age::{show_aged, tell_age};
 use crate::arguments::{Lease as LeaseCommand, LeaseGroup};
 use crate::council::unsigned::Unsigned;
@@ -15,7 +17,6 @@ use crate::names::{Given, Prefix};
 use crate::output::{Waiting, plain, readable, show, show_json, table, tell};
 use crate::verdict::{Failure, Verdict};
 use holding::{Acquisition, Held, Stop};
-use quorate::hlc::Stamp;
 use quorate::id::{GroupId, Index};
 use quorate::lease::{Command, Name, Response, Table, Token, custody, holder};
 use quorate::time::Span;
@@ -29,7 +30,7 @@ use quorate_std::client::Client;
 use quorate_std::council;
 use requests::Requests;
 use serde::Serialize;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 use watch::watch;
 
 pub(crate) fn run(command: LeaseCommand) -> Verdict {
@@ -61,7 +62,7 @@ pub(crate) fn run(command: LeaseCommand) -> Verdict {
             Requests::to(&group).make(|client| release(client, &scope, token, json))
         }
         LeaseCommand::Get { scope, group, json } => {
-            Requests::to(&group).make(|client| get(client, &scope, json))
+            Requests::to(&group).make(|client| get(client, &scope, &GroupTime::of(&group), json))
         }
         LeaseCommand::Migrate {
             scope,
@@ -75,6 +76,14 @@ pub(crate) fn run(command: LeaseCommand) -> Verdict {
             timeout,
             json,
         } => {
+            let time = GroupTime::of(&LeaseGroup {
+                nodes: Vec::new(),
+                number: group,
+                council: Some(council.clone()),
+                key: Some(key.clone()),
+                timeout,
+                identity: identity.clone(),
+            });
             let mut client = match asking::in_cluster(
                 (&council, group),
                 identity.as_ref(),
@@ -117,12 +126,13 @@ pub(crate) fn run(command: LeaseCommand) -> Verdict {
                 other => other,
             })?;
             drop(waiting);
-            migrated((&scope, token), &to, sent, &response, json)
+            migrated((&scope, token), &to, sent, &response, &time, json)
         }
         LeaseCommand::List { prefix, certified, without_quorum, group, json } => list(
             &mut LeaseClient::connect(&group)?,
             &Prefix(prefix),
             (certified, without_quorum),
+            &GroupTime::of(&group),
             json,
         ),
         LeaseCommand::Limit { leases, group, json } => data::resize(group, leases, json),
@@ -250,9 +260,10 @@ fn renew(
 ) -> Verdict {
     let waiting = Waiting::show("waiting for an answer");
     let held = Held::renew(client, scope, token, config)?
-        .map_err(|it| refusal(scope, Some(token), &it))?;
+        .map_err(|it| refusal(scope, Some(token), &it, &client.time))?;
     let holder = client.make(|client| holder_of(client, scope, token))?;
-    let holder = holder.ok_or_else(|| refusal(scope, Some(token), &Response::NotHeld))?;
+    let holder =
+        holder.ok_or_else(|| refusal(scope, Some(token), &Response::NotHeld, &client.time))?;
     let held = held.refreshed(client, scope, &Held::is_worth_reporting)?;
     drop(waiting);
     show_held(scope, &holder.into(), held, json)
@@ -294,24 +305,25 @@ fn released(scope: &Given, token: Token, response: &Response) -> Verdict {
             "a critical command has granted {scope} to {}; release it with --council and that holder's --key, or let it run out",
             plain(holder.as_str())
         ))),
-        other => Err(refusal(scope, Some(token), other)),
+        other => Err(refusal(scope, Some(token), other, &GroupTime::default())),
     }
 }
 
-fn get(client: &mut LeaseClient, scope: &Given, json: bool) -> Verdict {
+fn get(client: &mut LeaseClient, scope: &Given, time: &GroupTime, json: bool) -> Verdict {
     let Answer::Lease(lease) = client.query(Query::One { scope: scope.name })? else {
         return Err(unexpected_answer());
     };
     let Some(Lease { holder, token, expires_at, .. }) = lease else {
         return Err(Failure::Refused(format!("{scope} is not held; it can be acquired")));
     };
-    show_lease(scope, &holder.into(), token, time_until(expires_at), json)
+    show_lease(scope, &holder.into(), token, time.until(expires_at), json)
 }
 
 fn list(
     client: &mut LeaseClient,
     prefix: &Prefix,
     (certified, without_quorum): (bool, bool),
+    time: &GroupTime,
     json: bool,
 ) -> Verdict {
     let mut age = None;
@@ -352,13 +364,13 @@ fn list(
     if json {
         return leases.iter().try_for_each(|lease| {
             let Lease { scope, holder, token, expires_at, .. } = *lease;
-            let expires_in_ms = ms(time_until(expires_at));
+            let expires_in_ms = ms(time.until(expires_at));
             let (scope, holder) = (&scope.into(), &holder.into());
             show_aged(&LeaseObject { scope, holder, token, expires_in_ms }, age)
         });
     }
     if !leases.is_empty() {
-        let rows: Vec<_> = leases.iter().map(row).collect();
+        let rows: Vec<_> = leases.iter().map(|it| row(it, time)).collect();
         let head = ["SCOPE", "HOLDER", "TOKEN", "EXPIRES IN"];
         table(&head, &rows).iter().try_for_each(|line| show(line))?;
     }
@@ -395,11 +407,12 @@ fn migrated(
     to: &Given,
     sent: Duration,
     response: &custody::Response,
+    time: &GroupTime,
     json: bool,
 ) -> Verdict {
     // The answer to a repeated migration is about a lease that began earlier, so the duration alone does not tell.
     let is_over = |duration: Span, expires_at| {
-        uptime() >= sent + Duration::from(duration) || ms(time_until(expires_at)) == 0
+        uptime() >= sent + Duration::from(duration) || ms(time.until(expires_at)) == 0
     };
     Err(Failure::Refused(match response {
         custody::Response::Migrated { token, duration, expires_at } if is_over(*duration, *expires_at) => format!(
@@ -407,7 +420,7 @@ fn migrated(
              acquire it, or migrate it with a longer --for"
         ),
         custody::Response::Migrated { token, expires_at, .. } if json => {
-            let expires_in_ms = ms(time_until(*expires_at));
+            let expires_in_ms = ms(time.until(*expires_at));
             return show_json(&LeaseObject { scope, holder: to, token: *token, expires_in_ms });
         }
         custody::Response::Migrated { token, .. } => {
@@ -416,19 +429,19 @@ fn migrated(
             ));
         }
         custody::Response::Waiting { free_at } if json => {
-            return show_json(&WaitingObject { scope, to, free_in_ms: ms(time_until(*free_at)) });
+            return show_json(&WaitingObject { scope, to, free_in_ms: ms(time.until(*free_at)) });
         }
         custody::Response::Waiting { free_at } => {
             return show(&format!(
                 "{scope} moves to {to} when the present lease has run out, in {} at most",
-                readable(time_until(*free_at))
+                readable(time.until(*free_at))
             ));
         }
-        custody::Response::Lease(response) => return Err(refusal(scope, token, response)),
+        custody::Response::Lease(response) => return Err(refusal(scope, token, response, time)),
         custody::Response::Reserved { to, free_at } => format!(
             "{scope} is already moving to {}; try again in {}",
             plain(to.as_str()),
-            readable(time_until(*free_at))
+            readable(time.until(*free_at))
         ),
         custody::Response::NotListed => {
             "the client speaks for no holder; use one that does, or give it one with `quorate council client`".to_owned()
@@ -438,11 +451,11 @@ fn migrated(
 }
 
 /// Why the table refused a request, and what the user can do.
-fn refusal(scope: &Given, token: Option<Token>, response: &Response) -> Failure {
+fn refusal(scope: &Given, token: Option<Token>, response: &Response, time: &GroupTime) -> Failure {
     let token = token.map_or_else(String::new, |token| format!(" with token {token}"));
     Failure::Refused(match response {
         Response::Held { holder, token, expires_at } => {
-            let (holder, left) = (plain(holder.as_str()), readable(time_until(*expires_at)));
+            let (holder, left) = (plain(holder.as_str()), readable(time.until(*expires_at)));
             format!(
                 "{scope} is held by {holder} with token {token} for another {left}; \
                  wait until it is released or expires"
@@ -450,7 +463,7 @@ fn refusal(scope: &Given, token: Option<Token>, response: &Response) -> Failure 
         }
         Response::Expired { free_at } => format!(
             "the lease of {scope}{token} has expired; acquire it again in {}",
-            readable(time_until(*free_at))
+            readable(time.until(*free_at))
         ),
         Response::NotHeld => format!("there is no lease of {scope}{token}; acquire it again"),
         Response::Full => {
@@ -470,12 +483,6 @@ fn refusal(scope: &Given, token: Option<Token>, response: &Response) -> Failure 
 fn unexpected_answer() -> Failure {
     let line = "the group sent an answer of another kind; use the `quorate` program of the group's version";
     Failure::Refused(line.to_owned())
-}
-
-/// The time until a stamp by this computer's clock. It is an estimate, good enough to be shown.
-fn time_until(stamp: Stamp) -> Duration {
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    Duration::from_millis(stamp.millis()).saturating_sub(now)
 }
 
 fn ms(time: Duration) -> u64 {
@@ -531,7 +538,7 @@ fn show_lease(scope: &Given, holder: &Given, token: Token, left: Duration, json:
     show(&format!("{scope} is held by {holder} with token {token} for {}", readable(left)))
 }
 
-fn row(lease: &Lease) -> Vec<String> {
+fn row(lease: &Lease, time: &GroupTime) -> Vec<String> {
     let (scope, holder) = (plain(lease.scope.as_str()), plain(lease.holder.as_str()));
-    vec![scope, holder, lease.token.to_string(), readable(time_until(lease.expires_at))]
+    vec![scope, holder, lease.token.to_string(), readable(time.until(lease.expires_at))]
 }

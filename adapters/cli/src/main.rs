@@ -113,9 +113,9 @@ fn main() -> ExitCode {
         Command::Backup { file, group, council, key } => {
             conclude(recover::backup(&file, &group, council.as_deref().zip(key.as_deref())))
         }
-        Command::Restore { file, config, accept_missing, signatures } => {
-            conclude(recover::restore(&file, &config, accept_missing, &signatures))
-        }
+        Command::Restore { file, config, accept_missing, signatures, floor } => conclude(
+            recover::restore(&file, &config, accept_missing, &signatures, floor.tokens_above),
+        ),
         Command::Recover { config, recovery } => conclude(recover::recover(&config, &recovery)),
         Command::Keys { folder, nodes, hosts, client, role, number, days } => {
             let order =

@@ -25,7 +25,8 @@ use quorate_host::service::data::Beside;
 use quorate_host::service::{Service as _, lease};
 use quorate_host::start::StartError;
 use quorate_host::storage::backup::{
-    Backup, Begun, Error, Survivor, begin_now, finish_interrupted, limits_of, restore_within,
+    Backup, Begun, Error, Survivor, begin_now, finish_interrupted, limits_of, restore_above,
+    restore_within,
 };
 use quorate_host::storage::store::OpenError;
 use quorate_std::ask::Asker;
@@ -122,9 +123,10 @@ pub(crate) fn restore(
     config: &Path,
     accept_missing: bool,
     signatures: &Signatures,
+    floor: Option<u64>,
 ) -> Verdict {
     if let Some(new) = certified::File::load(config)? {
-        return certified::restore(file, (config, &new), signatures, accept_missing);
+        return certified::restore(file, (config, &new), signatures, accept_missing, floor);
     } else if signatures.trust.is_some() {
         return Err(Failure::Usage(
             "this node tolerates only crashes, so it checks no signatures; leave out --trust"
@@ -133,16 +135,18 @@ pub(crate) fn restore(
     }
     let (loaded, limits, asker) = load(config)?;
     if let Some(many) = cluster::load(config)? {
-        return cluster::restore(file, (config, &loaded, &many), &asker, accept_missing);
+        return cluster::restore(file, (config, &loaded, &many), &asker, accept_missing, floor);
     }
     refuse_for_clusters(accept_missing, "--accept-missing")?;
     refuse_beside(&loaded, &asker, founders(&loaded), None, RESTORE_BESIDE)?;
     finish(&loaded, "move the content of its data folder away first")?;
     let backup = read_backup(file)?;
-    let now = Clock::default().now();
-    let begun = restore_within(&loaded, limits, &backup, state(limits), now)?;
+    let begun = match floor {
+        Some(floor) => restore_above(&loaded, limits, &backup, state(limits), floor)?,
+        None => restore_within(&loaded, limits, &backup, state(limits), Clock::default().now())?,
+    };
     show(&format!("restored group {} up to {}", backup.group, written(backup.last, backup.at)))?;
-    explain("the backup was written", config, (&loaded, limits), &begun)
+    explain("the backup was written", config, (&loaded, limits), &begun, floor)
 }
 
 /// Begins a new group with what a node still has, after a majority of its group is lost for good.
@@ -192,8 +196,9 @@ pub(crate) fn recover(config: &Path, recovery: &Recovery) -> Verdict {
             "nothing was changed; of several nodes that are left, recover the one with the highest term and entry",
         );
     }
-    let begun = survivor.begin_group(now)?;
-    explain("this entry was written", config, (&loaded, limits), &begun)
+    let floor = recovery.floor.tokens_above;
+    let begun = survivor.tokens_above(floor).begin_group(now)?;
+    explain("this entry was written", config, (&loaded, limits), &begun, floor)
 }
 
 /// Lets the tokens of a group that has not run yet begin at this start.
@@ -284,6 +289,7 @@ fn explain(
     file: &Path,
     (config, limits): (&Config, StateLimits),
     begun: &Begun,
+    floor: Option<u64>,
 ) -> Verdict {
     let (node, group) = (config.node.id, config.group.id);
     let address = config.node.advertise.as_ref().unwrap_or(&config.node.listen);
@@ -291,10 +297,7 @@ fn explain(
         "lost: everything that the group acknowledged after {since}; a holder may still use a lease from that time \
          until it runs out, with a lower fencing token than each new one"
     ))?;
-    show(
-        "new fencing tokens begin at the time of this machine's clock when the node first starts; they are higher than all earlier ones only if that clock is \
-         right, and none was ahead at an earlier restore or recovery",
-    )?;
+    show_tokens(floor)?;
     show(&format!(
         "node {node} is the only member of the new group {group} (identity {:016x}), which refuses all former members",
         begun.identity
@@ -332,6 +335,19 @@ fn explain(
     ))
 }
 
+/// Says where the new fencing tokens begin.
+fn show_tokens(floor: Option<u64>) -> Verdict {
+    match floor {
+        Some(floor) => show(&format!(
+            "new fencing tokens are above {floor}; give --tokens-above to each later restore or recovery too"
+        )),
+        None => show(
+            "new fencing tokens begin at this machine's wall clock; they are higher than all earlier ones only if that clock is right, and no \
+             earlier restore or recovery had a clock that was ahead, or a floor. If in doubt, begin again with --tokens-above",
+        ),
+    }
+}
+
 /// An entry, and how long ago it was written.
 fn written(entry: EntryId, at: Stamp) -> String {
     let wall = |now: Now| now.wall.map_or(0, Wall::as_millis);
@@ -346,6 +362,7 @@ impl From<Error> for Failure {
             Error::Empty { .. }
             | Error::Elsewhere { .. }
             | Error::OtherKind { .. }
+            | Error::Floor
             | Error::Folder(folder::Error::NotEmpty { .. }) => Self::Usage(error.to_string()),
             _ => Self::Refused(error.to_string()),
         }

@@ -93,7 +93,7 @@ pub(crate) async fn acquire(
         is_gone = waiter.is_gone();
     }
     let Response::Granted { token, duration, .. } = said else {
-        let mut refusal = refusal(&said);
+        let mut refusal = refusal(&said, &call.gateway).await;
         if matches!(said, Response::Held { holder: it, .. } if it == holder.name) {
             refusal.holder = Some(holder.text);
         }
@@ -138,7 +138,7 @@ pub(crate) async fn renew(
             let (scope, duration_ms) = (scope.text, duration.as_millis());
             Ok(Answer(Granted { scope, holder: None, token, duration_ms, waited_ms: None }))
         }
-        other => Err(refusal(&other)),
+        other => Err(refusal(&other, &call.gateway).await),
     }
 }
 

@@ -12,6 +12,7 @@ use crate::leases;
 use crate::metrics;
 use crate::names::{Action, by_name};
 use crate::node;
+use crate::time::GroupTime;
 use crate::waiting::Waiters;
 use axum::Router;
 use axum::body::{Body, to_bytes};
@@ -148,6 +149,7 @@ pub struct Gateway {
     pub(crate) turns: Turns,
     pub(crate) health: health::Health,
     pub(crate) waiters: Arc<Waiters>,
+    pub(crate) time: GroupTime,
     within: Duration,
     pub(crate) group: GroupId,
     /// The address of the node whose health and metrics are shown.
@@ -199,6 +201,7 @@ impl Gateway {
             turns: Turns::new(),
             health: health::Health::default(),
             waiters: Arc::new(Waiters::new()),
+            time: GroupTime::default(),
             within,
             group,
             node: nodes.first().map_or("", String::as_str).into(),

@@ -2,6 +2,7 @@
 
 use crate::answer::{Answer, Refusal};
 use crate::call::{Call, Needs};
+use crate::gateway::Gateway;
 use crate::names::{Named, Shortened, with_uncertain};
 use axum::extract::{Extension, Query};
 use axum::http::StatusCode;
@@ -12,7 +13,6 @@ use quorate::lease::{Command, Config, Name, Response, Token};
 use quorate::time::Span;
 use quorate_host::service::lease::{Answer as Said, Lease, Query as Wanted, page};
 use serde::{Deserialize, Serialize};
-use std::time::{Duration, SystemTime};
 
 /// The header that says how old an answer without a quorum is at most.
 const AGE: &str = "without-quorum-for-ms";
@@ -62,7 +62,7 @@ pub(crate) async fn release(
             let message = "a critical command has granted or renewed the lease; release it by a critical one, or let it run out";
             Err(Refusal::new(StatusCode::CONFLICT, "held", message))
         }
-        other => Err(refusal(&other)),
+        other => Err(refusal(&other, &call.gateway).await),
     }
 }
 
@@ -96,7 +96,8 @@ pub(crate) async fn list(
         leases.truncate(limit);
     }
     let uncertain = leases.iter().filter(|it| !it.scope.as_str().starts_with(&prefix)).count();
-    let list: Vec<_> = leases.iter().map(|lease| held(lease.scope.as_str(), lease)).collect();
+    let time = reader.call.gateway.time().await;
+    let list: Vec<_> = leases.iter().map(|lease| held(lease.scope.as_str(), lease, time)).collect();
     Ok(with_uncertain(reader.with_age(Answer(list)), uncertain))
 }
 
@@ -107,8 +108,13 @@ pub(crate) async fn one(
 ) -> Result<HttpResponse, Refusal> {
     let mut reader = Reader { call, accepted, age: None };
     Ok(match reader.read(Wanted::One { scope: scope.name }).await? {
-        Said::Lease(Some(lease)) => reader.with_age(Answer(held(&scope.text, &lease))),
-        Said::Lease(None) => reader.with_age(refusal(&Response::NotHeld)),
+        Said::Lease(Some(lease)) => {
+            let time = reader.call.gateway.time().await;
+            reader.with_age(Answer(held(&scope.text, &lease, time)))
+        }
+        Said::Lease(None) => {
+            reader.with_age(refusal(&Response::NotHeld, &reader.call.gateway).await)
+        }
         _ => return Err(Refusal::unexpected()),
     })
 }
@@ -162,13 +168,13 @@ impl Reader {
     }
 }
 
-fn held<'a>(scope: &'a str, lease: &Lease) -> Held<'a> {
+fn held<'a>(scope: &'a str, lease: &Lease, time: Stamp) -> Held<'a> {
     let Lease { holder, token, expires_at, .. } = *lease;
-    Held { scope, holder, token, expires_in_ms: time_until(expires_at) }
+    Held { scope, holder, token, expires_in_ms: expires_at.since(time).as_millis() }
 }
 
 /// Why the table refused a request.
-pub(crate) fn refusal(said: &Response) -> Refusal {
+pub(crate) async fn refusal(said: &Response, gateway: &Gateway) -> Refusal {
     match said {
         Response::Held { holder, expires_at, .. } => {
             let message = format!("{} holds the lease", holder.as_str());
@@ -176,13 +182,13 @@ pub(crate) fn refusal(said: &Response) -> Refusal {
             refusal.holder = Some(holder.to_string());
             // The response does not say the guard time. A group that tolerates lying members has the longest: twice the default.
             let free_at = expires_at.after(Config::default().guard.times(2));
-            refusal.retry_in_ms = Some(time_until(free_at));
+            refusal.retry_in_ms = Some(free_at.since(gateway.time().await).as_millis());
             refusal
         }
         Response::Expired { free_at } => {
             let message = "the lease has run out; acquire it again after the guard time";
             let mut refusal = Refusal::new(StatusCode::CONFLICT, "expired", message);
-            refusal.retry_in_ms = Some(time_until(*free_at));
+            refusal.retry_in_ms = Some(free_at.since(gateway.time().await).as_millis());
             refusal
         }
         Response::NotHeld => {
@@ -200,11 +206,4 @@ pub(crate) fn refusal(said: &Response) -> Refusal {
         )),
         _ => Refusal::unexpected(),
     }
-}
-
-/// The time until a stamp by this computer's clock, in milliseconds, rounded up.
-fn time_until(stamp: Stamp) -> u64 {
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    let left = Duration::from_millis(stamp.millis()).saturating_sub(now);
-    u64::try_from(left.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }

@@ -55,6 +55,7 @@ mod peer;
 mod room;
 mod server;
 mod shared;
+mod time;
 mod waiting;
 
 /// What [`serve`] takes.

@@ -251,10 +251,7 @@ const HELP: &[(&str, &str)] = &[
     ("transfer_state_bytes", "The size of that state"),
     ("stops", "How often the node has stopped for good"),
     ("terms_adopted", "How often the node has adopted a higher term"),
-    (
-        "timestamps_too_early",
-        "How often an entry had a timestamp too far ahead of the node's clock",
-    ),
+    ("timestamps_too_early", "How often an entry had a timestamp ahead of the node's time"),
     ("truncations", "How often entries of another leader have replaced entries of the log"),
     (
         "unmerged_bytes",

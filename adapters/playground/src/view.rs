@@ -123,6 +123,8 @@ fn kind_of_message(content: &Content) -> u64 {
             }
         }
         Message::Chunk { .. } => 8,
+        // It tells the time, and refuses nothing.
+        Message::Conflict { term, .. } if term.number() == 0 => 2,
         Message::Conflict { .. } | Message::Stale { .. } => 5,
         _ => 2,
     }

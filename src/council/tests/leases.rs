@@ -1,25 +1,15 @@
 //! One liar gives no lease to two holders, and the rules for stamps stop no correct client.
 
-use super::timed_net::{ALL, Asked, EPOCH, MS, Net, Packet, SECOND, acquire, read};
+use super::timed_net::{ALL, EPOCH, MS, Net, Packet, SECOND, acquire, read};
 use crate::hlc::Stamp;
-use crate::id::{Index, View};
 use crate::lease::{self, holder};
-use crate::pbft::{Message, Phase, Value, Vote};
+use crate::pbft::Message;
 use crate::time::Span;
 use std::vec::Vec;
 
 fn assert_no_overlap(first: Option<(u64, u64)>, second: Option<(u64, u64)>) {
     if let (Some(first), Some(second)) = (first, second) {
         assert!(first.1 <= second.0, "two holders, in µs: {first:?} and {second:?}");
-    }
-}
-
-/// Member 0 lies as the primary of view 0: it sends both votes for a batch with a stamp of its choice.
-fn dictate(net: &mut Net, index: u64, stamp: Stamp, requests: &[Asked]) {
-    let value = Value { digest: net.batch(requests), stamp };
-    for phase in [Phase::Prepare, Phase::Commit] {
-        let vote = Vote { phase, view: View::ZERO, index: Index::new(index), value };
-        (1..4).for_each(|to| net.post(0, 0, to, Packet::Message(Message::Vote(vote))));
     }
 }
 
@@ -63,12 +53,12 @@ fn a_batch_that_reaches_into_the_next_millisecond_ends_no_lease_early() {
     net.pass(990);
     let (ann, bob) = (acquire(1, 1, Span::millis(200)), acquire(2, 1, Span::millis(200)));
     let (sent, granted) = (net.now, (EPOCH + net.now) / MS - 250);
-    dictate(&mut net, 1, Stamp::at_millis(granted), std::slice::from_ref(&ann));
+    net.dictate(1, Stamp::at_millis(granted), std::slice::from_ref(&ann));
     net.pass(190 * MS);
     let last = Stamp::at_millis(granted + 200 + 500).previous();
     net.pass(8 * MS + 10);
     let bob_sent = net.now;
-    dictate(&mut net, 2, last, &[read(9, 1), bob.clone()]);
+    net.dictate(2, last, &[read(9, 1), bob.clone()]);
     net.pass(SECOND);
     let by = holder::Config::beside(lease::Config::default().guard, Span::millis(250));
     assert!(net.answer(&ann).is_some() && net.answer(&bob).is_some());

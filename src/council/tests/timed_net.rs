@@ -3,11 +3,13 @@
 
 use super::{Bytes, config, name};
 use crate::council::{Council, Input, Output, Request, Work};
-use crate::id::{ClientId, Digest, Members, Slot, View};
+use crate::hlc::Stamp;
+use crate::id::{ClientId, Digest, Index, Members, Slot, View};
 use crate::lease::{self, Command, Holder, Name, Response, Table, holder};
 use crate::machine::Machine;
 use crate::pbft::{
     self, Checkpoint, Message, NewView, Pbft, Phase, Receipt, Stable, Value, Verified, ViewChange,
+    Vote,
 };
 use crate::time::{Instant, Now, Span, Wall};
 use std::collections::BTreeMap;
@@ -46,6 +48,7 @@ pub(super) struct Net {
     pub(super) disks: [u64; 4],
     /// Whether a packet from one member to another is lost.
     pub(super) loses: fn(usize, usize, &Packet) -> bool,
+    written: [Vec<pbft::Write>; 4],
     flights: BTreeMap<(u64, u64), (usize, usize, Packet)>,
     count: u64,
     begun: BTreeMap<View, Vec<(Slot, ViewChange)>>,
@@ -57,6 +60,11 @@ pub(super) struct Net {
 
 pub(super) fn slot(at: usize) -> Slot {
     Slot::new(u8::try_from(at).unwrap())
+}
+
+fn member(at: usize) -> Council<Table> {
+    let table = Table::new(lease::Config::default(), crate::limits::BOARD);
+    Council::new(config(slot(at).number()), table).unwrap()
 }
 
 fn digest_of(requests: &[Asked]) -> Digest {
@@ -76,14 +84,14 @@ pub(super) fn acquire(client: u64, sequence: u64, duration: Span) -> Asked {
 
 impl Net {
     pub(super) fn new(delay: u64) -> Self {
-        let table = || Table::new(lease::Config::default(), crate::limits::BOARD);
         Self {
             now: SECOND,
-            members: (0..4).map(|it| Council::new(config(it), table()).unwrap()).collect(),
+            members: ALL.into_iter().map(member).collect(),
             clocks: [Some(0); 4],
             delays: [[delay; 4]; 4],
             disks: [0; 4],
             loses: |_, _, _| false,
+            written: Default::default(),
             flights: BTreeMap::new(),
             count: 0,
             begun: BTreeMap::new(),
@@ -91,6 +99,12 @@ impl Net {
             states: BTreeMap::new(),
             replies: BTreeMap::new(),
         }
+    }
+
+    /// Starts a member anew with a steady clock. It replays what it has written, and has no snapshot.
+    pub(super) fn start_with_steady_clock(&mut self, at: usize) {
+        self.members[at] = member(at).with_steady_clock();
+        self.written[at].iter().for_each(|it| self.members[at].replay(it));
     }
 
     /// Before the first step: this member does not apply the rules for a state that measures time.
@@ -113,9 +127,18 @@ impl Net {
     }
 
     /// Makes a payload that any member can fetch.
-    pub(super) fn batch(&mut self, requests: &[Asked]) -> Digest {
+    fn batch(&mut self, requests: &[Asked]) -> Digest {
         self.payloads.insert(digest_of(requests), requests.to_vec());
         digest_of(requests)
+    }
+
+    /// Member 0 lies as the primary of view 0: it sends both votes for a batch with a stamp of its choice.
+    pub(super) fn dictate(&mut self, index: u64, stamp: Stamp, requests: &[Asked]) {
+        let value = Value { digest: self.batch(requests), stamp };
+        for phase in [Phase::Prepare, Phase::Commit] {
+            let vote = Vote { phase, view: View::ZERO, index: Index::new(index), value };
+            (1..4).for_each(|to| self.post(0, 0, to, Packet::Message(Message::Vote(vote))));
+        }
     }
 
     /// When two members had answered, and what.
@@ -212,6 +235,7 @@ impl Net {
                 {
                     self.begun.insert(view, member.pbft().chosen().cloned().collect());
                 }
+                self.written[at].push(write);
                 self.post(self.disks[at], at, at, Packet::Persisted(receipt));
             }
             Output::Pbft(pbft::Output::Send { to, message }) => {

@@ -8,6 +8,7 @@ use crate::group::point::{HashFunction, Point};
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Digest, Members, Slot};
 use crate::quorum;
+use crate::rules::RulesNumber;
 use crate::state_machine::Position;
 
 impl<C: Command, H: HashFunction> Charter<C, H> {
@@ -138,7 +139,9 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         }
         self.queue.drop_front(commands.len());
         let epoch = self.opening.epoch.saturating_add(1);
-        let bounds = [Stamp::ZERO, Stamp::MAX].map(|it| self.time(Some(it)));
+        // From rules 8 on, only a liar calls its time doubtful.
+        let has_doubts = self.rules < RulesNumber::EIGHTH;
+        let bounds = [Stamp::ZERO, Stamp::MAX].map(|it| self.time(has_doubts.then_some(it)));
         let time = self.pause.open(epoch, time, bounds);
         (self.appointment, self.notes) = (self.appoint(&base), Map::new());
         if core::mem::take(&mut self.idle) == self.reported() && commands.is_empty() {

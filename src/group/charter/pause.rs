@@ -1,4 +1,8 @@
-//! How the charter leaves an outage out of the group's time, if too many members are in doubt about its length (C24).
+//! How the charter leaves an outage out of the group's time, if too many members are in doubt about its length. Only programs up to version
+//! 0.1.2 report such a doubt, so only groups below rules 8 need this.
+//!
+//! If the time of an opening would depend on reports in doubt, the opening *stops* the time. The members then report their wall clocks. The next
+//! opening *resumes* the time, and names the wall clock at which it does.
 
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;

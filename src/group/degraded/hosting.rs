@@ -6,7 +6,7 @@ use crate::machine::{Outbox, Refused};
 use crate::mergeable::Mergeable;
 use crate::replica::{Replica, Request};
 use crate::state_machine::StateMachine;
-use crate::time::{Now, Span};
+use crate::time::{Now, Span, Wall};
 
 /// From so many bytes on, a state is not encoded to find out that it is far from its limit.
 const LARGE: usize = 1 << 20;
@@ -36,6 +36,9 @@ pub struct Size {
 pub trait Measured {
     /// May encode the state.
     fn size(&self) -> Size;
+
+    /// The time by which a change without a quorum is compared with those of the log.
+    fn date_of_change(&self, now: Now) -> Wall;
 }
 
 impl<S: StateMachine> Measured for Replica<S> {
@@ -50,6 +53,10 @@ impl<S: StateMachine> Measured for Replica<S> {
             self.snapshot_size().and_then(|it| limit.checked_sub(it))
         };
         Size { limit, left, sessions: limits.sessions }
+    }
+
+    fn date_of_change(&self, now: Now) -> Wall {
+        Self::date_of_change(self, now)
     }
 }
 

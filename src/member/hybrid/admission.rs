@@ -1,7 +1,6 @@
 //! When a member begins to take part, and when one that was removed may stop.
 //!
-//! - A change of the members replaces only the council. A removed member serves the others until a quorum holds the opening.
-//! - Every start counts as a reboot, so the wall clock never says how long a member was down.
+//! A change of the members replaces only the council. A removed member serves the others until a quorum holds the opening.
 
 use super::messages::Topic;
 use super::{Hybrid, Phase};

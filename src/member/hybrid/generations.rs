@@ -176,7 +176,6 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             };
             let raft = log::protocol(cx.own, (slot, since), charter.members())?;
             self.group.reseat(raft).map_err(ConfigError::Hybrid)?;
-            self.group.doubt_time(cx.now);
             (self.host.ring.me, self.generations.seated_in) = (slot, charter.generation());
             self.record_seat(cx);
         }

@@ -51,7 +51,7 @@ type CouncilOf<K> =
 /// against crashes only, until a later critical command covers them: see [`group`]. The state machine must refuse a command that has to be
 /// critical unless its [position is certified](crate::Position::is_certified).
 ///
-/// The group needs at least four founders, each with [a key](super::Node::with_key). Their wall clocks must be within 250 ms of each other.
+/// The group needs at least four founders, each with [a key](super::Node::with_key).
 /// A member with erased files stops. One with older files counts among the `f`.
 ///
 /// To add a node, start it with the present members as its [contacts](super::Config::with_contacts), and let the operator
@@ -186,12 +186,12 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
     type Message = List<u8, MESSAGE>;
 
     fn prepare(
-        now: Now,
+        _: Now,
         own: &Own,
         keys: Option<K>,
         records: Records<'_>,
     ) -> Result<Self::Seed, RecoverError> {
-        recovery::Seed::new(now, own, keys.ok_or(super::ConfigError::Keys)?, records)
+        recovery::Seed::new(own, keys.ok_or(super::ConfigError::Keys)?, records)
     }
 
     #[inline(always)]
@@ -199,8 +199,8 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
         Self::around(own, seed, state)
     }
 
-    fn recover(&mut self, now: Now, own: &Own, records: Records<'_>) -> Result<(), RecoverError> {
-        self.read(now, own, records)
+    fn recover(&mut self, _: Now, own: &Own, records: Records<'_>) -> Result<(), RecoverError> {
+        self.read(own, records)
     }
 
     fn gather(&mut self, from: NodeId, fragment: Fragment, bytes: &[u8]) -> Option<Self::Message> {

@@ -26,7 +26,7 @@ use crate::member::{Config, ConfigError, Keys, RecoverError, State, log};
 use crate::membership::Detector;
 use crate::pbft::{self, Checkpoint, Scope};
 use crate::raft::Raft;
-use crate::time::{Instant, Now, Span};
+use crate::time::{Instant, Span};
 
 /// A part of a state takes a round trip. A longer one would overflow the receive buffer of a socket.
 pub(super) fn sizes(config: &Config) -> Sizes {
@@ -150,16 +150,10 @@ pub(in crate::member) struct Seed<K> {
 
 impl<K: Keys> Seed<K> {
     #[cfg_attr(not(feature = "alloc"), inline(never))]
-    pub(super) fn new(
-        now: Now,
-        own: &Own,
-        keys: K,
-        records: Records<'_>,
-    ) -> Result<Self, RecoverError> {
+    pub(super) fn new(own: &Own, keys: K, records: Records<'_>) -> Result<Self, RecoverError> {
         let config = &own.config;
         require("QUORATE_PROOF", PROOF, size_of::<K::Proof>())?;
         config.check_keys()?;
-        now.wall.ok_or(RecoverError::NoWallClock)?;
         let limits = config.limits();
         check_log(MOST.entries, &limits)?;
         // A council keeps an answer for good for each client that it has ever had, for each slot and for the operator.
@@ -232,12 +226,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         Ok(())
     }
 
-    pub(super) fn read(
-        &mut self,
-        now: Now,
-        own: &Own,
-        records: Records<'_>,
-    ) -> Result<(), RecoverError> {
+    pub(super) fn read(&mut self, own: &Own, records: Records<'_>) -> Result<(), RecoverError> {
         self.read_ends(&own.config, records)?;
         self.council.give_shares();
         let floor = self.generations.ends.last().map(|it| &it.2);
@@ -247,8 +236,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         self.group.replica_mut().first_state().has_liars = true;
         log::recover(self.group.replica_mut(), log::base(records), records)?;
         self.group.found().map_err(ConfigError::Hybrid)?;
-        // The wall clock may have been set while the member was down.
-        self.group.doubt_time(now);
+        self.group.ask_for_time();
         let start = self.group.replica().raft().log().start().index;
         if let Some(newer) = log::snapshots(records).last().filter(|it| it.0.boundary.index > start)
         {

@@ -102,7 +102,7 @@ impl<S: State> Raft<S> {
         own: &Own,
         records: Records<'_>,
     ) -> Result<(), RecoverError> {
-        self.recover_replica(now, records)?;
+        self.recover_replica(records)?;
         self.book.follow(&self.replica, true, drop, |_, _| ());
         self.links.follow(&self.book);
         let (kept, raft) = (records.last(Kind::Gate)?.unwrap_or_default(), self.replica.raft());
@@ -112,17 +112,11 @@ impl<S: State> Raft<S> {
         Ok(())
     }
 
-    pub(super) fn recover_replica(
-        &mut self,
-        now: Now,
-        records: Records<'_>,
-    ) -> Result<(), Malformed> {
+    pub(super) fn recover_replica(&mut self, records: Records<'_>) -> Result<(), Malformed> {
         let replica = &mut self.replica;
         let newest = log::snapshots(records).max_by_key(|it| it.0.boundary.index);
         log::recover(replica, newest, records)?;
         replica.reuse_founders_slots();
-        // The wall clock may have been set while the member was down.
-        now.wall.into_iter().for_each(|it| replica.trust_wall_clock_since(now, it));
         Ok(())
     }
 }

@@ -153,7 +153,7 @@ impl<S: State> Raft<S> {
         let book = Book::new((self.book.me, slot, since), page);
         let raft = log::protocol(cx.own, (slot, since), cx.own.config.founding_slots());
         self.replica.reseat(raft.map_err(|_| Malformed)?);
-        self.recover_replica(cx.now, Records::default())?;
+        self.recover_replica(Records::default())?;
         self.gate = super::recovery::open_gate(
             cx.own,
             Kept { identity: Some(identity), ..Kept::default() },

@@ -14,7 +14,7 @@ mod schedule;
 mod user;
 
 #[cfg(feature = "__simulator")]
-pub use super::hybrid::liar::{Liar, false_notes, false_points};
+pub use super::hybrid::liar::{Liar, false_notes, false_points, false_time};
 #[cfg(feature = "__simulator")]
 pub use super::{merging::view::Inside, raft::tap::Tap};
 pub use conditions::{

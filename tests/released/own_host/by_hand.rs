@@ -140,8 +140,7 @@ fn a_node_driven_by_hand_serves_and_remembers() {
     assert_eq!((slot, since, founders), (0, 0, 1));
     drop(opened);
 
-    let behind = open(folder.path(), 1).err().expect("its clock is wrong");
-    assert!(matches!(behind, OpenError::Clock { .. }), "{behind}");
+    drop(open(folder.path(), 1).expect("a wall clock that is behind the log refuses no start"));
     let mut node = open(folder.path(), later).unwrap();
     node.lead();
     match node.ask(Ask::Query(Query::One { scope })) {

@@ -6,6 +6,7 @@ use quorate::group::{Decree, Input, client_of};
 use quorate::hlc::Stamp;
 use quorate::id::{ClientId, Members, Slot};
 use quorate::lease::{self, Custody, custody::Command};
+use quorate::raft::Message;
 use quorate::replica::Body;
 use quorate::time::Span;
 
@@ -187,23 +188,7 @@ pub(super) fn has_door(world: &World<Custody>) -> bool {
 }
 
 #[test]
-fn a_lease_that_is_granted_while_members_wish_for_civil_time_prevents_the_return() {
-    let mut world = World::new(SMALL, custody);
-    grant_to_ann(&mut world, 2);
-    (world.clocks_set_by, world.is_ordering) = (HOUR, false);
-    while has_door(&world) {
-        world.run(1);
-    }
-    world.run(40);
-    assert!(world.submit(acquire("door", "ann", 600)) && !world.waiting.is_empty());
-    world.run(10);
-    world.order_what_waits();
-    world.run(1_000);
-    assert!(!is_bob_granted(&mut world));
-}
-
-#[test]
-fn a_slow_council_returns_to_civil_time_with_one_epoch() {
+fn the_return_to_the_wall_clocks_ends_no_epoch() {
     let mut world = World::new(SMALL, custody);
     world.clocks_set_by = 1_000;
     for _ in 0..40 {
@@ -211,7 +196,7 @@ fn a_slow_council_returns_to_civil_time_with_one_epoch() {
         world.run(700);
         world.order_what_waits();
     }
-    assert_eq!(world.charter.opening().epoch, 1);
+    assert_eq!(world.charter.opening().epoch, 0);
     assert_eq!(world.groups[0].replica().held_back(world.now()), Span::ZERO);
 }
 
@@ -284,7 +269,7 @@ fn a_step_that_members_do_not_notice_ends_no_lease_although_a_liar_adds_to_it() 
 }
 
 #[test]
-fn while_the_clocks_are_set_back_only_critical_commands_begin_epochs() {
+fn clocks_that_are_set_back_end_no_epoch() {
     let mut world = World::new(SMALL, custody);
     grant_to_ann(&mut world, 10);
     world.clocks_set_by = -HOUR;
@@ -307,12 +292,12 @@ fn appoint(world: &mut World<Custody>, leader: u8) {
     (0..4).for_each(|at| world.step(at, Input::Accused(Members::NONE)));
 }
 
-/// The first member has led while its clock was ahead, so it has made a timestamp that no other member has accepted.
+/// The first member has led while its clock was ahead.
 fn with_a_corrected_clock() -> World<Custody> {
     let mut world = World::with_first_clock(SMALL, custody, HOUR);
     appoint(&mut world, 0);
     world.run(1_000);
-    assert!(world.groups[0].replica().clock().last() > world.stamp().after(Span::secs(60)));
+    assert!(world.groups[0].replica().clock().last() < world.stamp());
     world.first_clock_set_by = 0;
     world.run(5_000);
     world
@@ -341,21 +326,30 @@ fn a_member_whose_clock_was_ahead_can_lead_once_it_is_corrected() {
 }
 
 #[test]
-fn a_member_that_has_missed_a_step_takes_the_time_of_two_others_and_not_of_one() {
-    for by in [600, 8_000, HOUR] {
-        let mut world = World::new(SMALL, custody);
-        grant_to_ann(&mut world, 600);
-        world.clocks_set_by = by;
-        let now = world.now();
-        world.groups[0] = world.groups[0].clone().with_time_held_back(now, Span::ZERO);
-        for from in [1, 1, 2] {
-            assert_eq!(world.groups[0].held_back(now), None);
-            let word = world.groups[usize::from(from)].held_back(now).unwrap();
-            world.step(0, Input::HeldBack { from: Slot::new(from), word });
+fn a_leader_that_freezes_its_timestamps_is_replaced() {
+    let mut world = World::new(SMALL, custody);
+    grant_to_ann(&mut world, 60);
+    appoint(&mut world, LIAR as u8);
+    let frozen = world.groups[0].replica().clock().last();
+    let epoch = world.charter.opening().epoch;
+    world.rewrite = Box::new(move |from, it| {
+        if let (LIAR, Packet::Raft(header, entries)) = (from, it)
+            && let Message::Append { prev, .. } = header.message
+        {
+            for (entry, nth) in entries.iter_mut().zip(prev.index.number()..) {
+                entry.stamp = frozen.plus(nth);
+            }
         }
-        assert!(
-            world.groups[0].replica().held_back(now).as_millis().abs_diff(by.unsigned_abs()) <= 2
-        );
-        assert_first_member_holds_back(&mut world);
+        true
+    });
+    for _ in 0..30 {
+        world.submit(acquire("door", "bob", 1));
+        world.run(100);
     }
+    assert_eq!(world.charter.opening().epoch, epoch + 1);
+    assert_ne!(world.leader(), Some(LIAR));
+    world.run(56_000);
+    assert!(has_door(&world));
+    world.run(3_500);
+    assert!(!has_door(&world));
 }

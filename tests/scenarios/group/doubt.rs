@@ -2,7 +2,7 @@
 
 use super::clocks::{HOUR, assert_first_member_holds_back, grant_to_ann, has_door, is_bob_granted};
 use super::states::{acquire, custody};
-use super::world::{LIAR, Packet, SMALL, World};
+use super::world::{LIAR, SMALL, World};
 use quorate::group::{Charter, Group};
 use quorate::id::Members;
 use quorate::lease::{self, Custody, custody::Command};
@@ -51,8 +51,7 @@ fn members_that_reboot_take_the_time_of_two_others_without_an_opening() {
 #[test]
 fn one_answer_ends_no_doubt() {
     let mut world = World::new(SMALL, custody);
-    world.passes =
-        Box::new(|from, to, it| !matches!(it, Packet::Word(_)) || to != 0 || from == LIAR);
+    world.passes = Box::new(|from, to, it| !it.is_word() || to != 0 || from == LIAR);
     world.reboot(0, custody());
     world.run(5_000);
     assert_eq!(in_doubt(&world), [true, false, false, false]);
@@ -66,14 +65,13 @@ fn two_members_in_doubt_and_one_that_is_not_go_on_with_the_same_time() {
     [0, 1].into_iter().for_each(|at| world.reboot(at, custody()));
     world.run(2_000);
     let lags = [0, 1, 2].map(|at| world.groups[at].replica().held_back(world.now()).as_millis());
-    assert!(lags.iter().all(|it| it.abs_diff(lags[0]) <= 2 && *it > 3_600_000), "{lags:?}");
+    assert!(lags.iter().all(|it| it.abs_diff(lags[0]) <= 500 && *it > 3_599_000), "{lags:?}");
     assert!(world.submit(acquire("other", "ann", 600)) && !is_bob_granted(&mut world));
 
-    // The fourth has slept through the pause.
     world.is_up[3] = true;
     world.tell_charter();
     world.run(1_000);
-    assert!(world.groups[3].replica().held_back(world.now()).as_millis().abs_diff(lags[0]) <= 2);
+    assert!(world.groups[3].replica().held_back(world.now()).as_millis().abs_diff(lags[0]) <= 500);
 }
 
 #[test]
@@ -86,7 +84,7 @@ fn a_liar_cannot_end_a_lease_while_the_others_are_in_doubt() {
 }
 
 #[test]
-fn a_second_reboot_at_any_moment_of_the_pause_ends_no_lease() {
+fn a_second_reboot_at_any_moment_ends_no_lease() {
     for millis in (0..400).step_by(10) {
         let mut world = rebooted(&[0, 1, 2, 3], HOUR);
         world.delay = 5;
@@ -108,7 +106,7 @@ fn a_member_whose_clock_alone_is_set_across_a_reboot_holds_its_time_back() {
     world.reboot(0, custody());
     world.run(1_000);
     let by = world.groups[0].replica().held_back(world.now_of(0));
-    assert!(by.as_millis().abs_diff(HOUR.unsigned_abs()) <= 2, "{by:?}");
+    assert!(by.as_millis().abs_diff(HOUR.unsigned_abs()) <= 250, "{by:?}");
 }
 
 #[test]

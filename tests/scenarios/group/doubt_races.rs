@@ -3,7 +3,6 @@
 use super::clocks::{HOUR, assert_first_member_holds_back, grant_to_ann, has_door, is_bob_granted};
 use super::states::{ANN, BOB, acquire, custody, is_granted};
 use super::world::{LIAR, Packet, SMALL, World};
-use quorate::codec::{Codec, decode_all};
 use quorate::group::{Decree, Input, client_of};
 use quorate::hlc::Stamp;
 use quorate::id::Slot;
@@ -29,13 +28,6 @@ fn time_of(world: &World<Custody>, at: usize) -> u64 {
     now.wall.unwrap().as_millis() - world.groups[at].replica().held_back(now).as_millis()
 }
 
-/// The liar answers a member that this is the time.
-fn answer_falsely(world: &mut World<Custody>, to: usize, time: u64) {
-    let (wall, mut bytes) = (world.stamp().millis(), Vec::new());
-    ((world.charter.opening().epoch, wall, wall - time), 2_u8, wall).encode(&mut bytes).unwrap();
-    world.deliver(LIAR, to, Packet::Word(decode_all(&bytes).unwrap()));
-}
-
 /// The liar reports this time for the present epoch.
 fn report_falsely(world: &mut World<Custody>, time: Stamp, is_in_doubt: bool) {
     let own = u64::from(world.groups[LIAR].opening().epoch);
@@ -50,7 +42,7 @@ fn report_falsely(world: &mut World<Custody>, time: Stamp, is_in_doubt: bool) {
 }
 
 fn silence_liar(world: &mut World<Custody>) {
-    world.passes = Box::new(|from, _, it| from != LIAR || !matches!(it, Packet::Word(_)));
+    world.passes = Box::new(|from, _, it| from != LIAR || !it.is_word());
 }
 
 #[test]
@@ -90,31 +82,7 @@ fn reboots_in_turn_do_not_add_up_the_difference_between_two_clocks() {
 }
 
 #[test]
-fn an_answer_from_before_the_return_to_civil_time_does_not_count_after_it() {
-    let mut world = telling();
-    grant_to_ann(&mut world, 2);
-    (world.clocks_set_by, world.is_ordering) = (HOUR, false);
-    while has_door(&world) {
-        world.run(1);
-    }
-    world.run(200);
-    // Of all answers only one arrives.
-    world.passes = Box::new(|from, to, it| !matches!(it, Packet::Word(_)) || to != 0 || from == 1);
-    world.reboot(0, custody());
-    world.run(5);
-    world.passes = Box::new(|_, to, it| !matches!(it, Packet::Word(_)) || to != 0);
-    world.order_what_waits();
-    world.run(100);
-    assert!(world.groups[0].is_time_in_doubt() && time_of(&world, 1) == world.stamp().millis());
-    let old = world.stamp().millis() - HOUR.unsigned_abs();
-    answer_falsely(&mut world, 0, old);
-    world.passes = Box::new(|_, _, _| true);
-    world.run(1_000);
-    assert_eq!(world.groups[0].replica().held_back(world.now()), Span::ZERO);
-}
-
-#[test]
-fn an_entry_that_the_pause_has_replaced_does_not_make_a_restarted_member_forget_the_time() {
+fn an_entry_that_was_replaced_does_not_make_a_restarted_member_forget_the_time() {
     let mut world = telling();
     world.keep_journals();
     grant_to_ann(&mut world, 600);
@@ -155,8 +123,8 @@ fn a_member_that_still_fetches_keeps_the_time_that_it_was_told() {
     world.run(5);
     assert!(time_of(&world, 0).abs_diff(time_of(&world, 1)) <= 2);
     (1..4).for_each(|at| world.step(at, Input::Wish));
-    // A notice of one correct member is lost, and the liar sends none.
-    world.passes = Box::new(|from, to, it| !matches!(it, Packet::Word(_)) || to != 0 || from == 1);
+    // The words of one correct member are lost, and the liar sends none.
+    world.passes = Box::new(|from, to, it| !it.is_word() || to != 0 || from == 1);
     world.run(1_000);
     assert_first_member_holds_back(&mut world);
 }

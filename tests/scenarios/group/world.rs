@@ -64,6 +64,18 @@ pub(super) enum Packet<C> {
     Stored(raft::Snapshot),
 }
 
+impl<C> Packet<C> {
+    /// Whether the packet tells the time, in the present form or in that of older programs.
+    pub(super) fn is_word(&self) -> bool {
+        match self {
+            Self::Raft(header, _) => {
+                matches!(header.message, Message::Conflict { term: Term::ZERO, .. })
+            }
+            other => matches!(other, Self::Word(_)),
+        }
+    }
+}
+
 /// The outputs of a step, and where its member keeps events.
 struct Told<'a> {
     outputs: Vec<Output>,

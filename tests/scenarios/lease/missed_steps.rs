@@ -1,6 +1,6 @@
 //! A member that has missed a step of the wall clocks becomes the leader.
 
-use super::asked_marks::assert_ann_holds;
+use super::followers::assert_ann_holds;
 use super::time::{Group, HOUR, is_granted, is_held};
 use quorate::id::Slot;
 use quorate::time::Span;

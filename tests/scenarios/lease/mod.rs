@@ -1,7 +1,7 @@
 //! Leases, their holders and their time.
 
-mod asked_marks;
 mod basics;
 mod custody;
+mod followers;
 mod missed_steps;
 mod time;

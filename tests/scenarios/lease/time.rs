@@ -145,9 +145,8 @@ fn timestamps_go_to_civil_time_once_no_lease_is_held() {
     group.set([Some(0); 3]);
 }
 
-// A computer may correct its civil clock by slewing it, and its monotonic clock not at all.
 #[test]
-fn timestamps_follow_a_civil_clock_that_gains_a_little_at_a_time() {
+fn many_small_steps_of_the_wall_clocks_do_not_add_up() {
     let mut group = Group::new([Some(0); 3]);
     assert!(is_granted(group.acquire("ann")));
     for fifth in 1..=5 {
@@ -156,7 +155,7 @@ fn timestamps_follow_a_civil_clock_that_gains_a_little_at_a_time() {
     }
     let leader = group.leader();
     let now = group.members.now_of(Slot::new(leader));
-    assert_eq!(group.members.machine(leader).held_back(now), Span::ZERO);
+    assert!(group.members.machine(leader).held_back(now) > Span::millis(750));
 }
 
 // A clock that is set right after its member has started must not leave that member behind the others.
@@ -285,12 +284,30 @@ fn a_voter_tells_a_candidate_of_a_step_that_no_leader_has_seen() {
 }
 
 #[test]
-fn without_a_step_a_lease_runs_out_while_all_members_are_down() {
+fn a_lease_has_its_rest_after_an_outage_and_the_time_then_returns() {
     let mut group = Group::new([Some(0); 3]);
     assert!(is_granted(group.acquire("ann")));
     (0..3).for_each(|it| group.members.crash(Slot::new(it), 0));
     group.members.pass(Span::secs(3_600));
     (0..3).for_each(|it| group.members.start(Slot::new(it)));
     group.members.pass(Span::millis(1_000));
+    assert!(is_held(group.acquire("bob")));
+    group.members.pass(DURATION);
     assert!(is_granted(group.acquire("bob")));
+    assert_eq!(group.behind(), 0);
+}
+
+#[test]
+fn timestamps_follow_the_wall_clocks_of_the_majority() {
+    for wrong in [None, Some(HOUR), Some(-HOUR)] {
+        for at in 0..3 {
+            let mut clocks = [Some(0); 3];
+            clocks[at] = wrong;
+            let mut group = Group::new(clocks);
+            assert!(is_granted(group.acquire("ann")));
+            let right = group.members.now().wall.expect("it has one").as_millis();
+            let stamp = group.members.machine(group.leader()).clock().last();
+            assert!(stamp.millis().abs_diff(right) <= 250, "{clocks:?}");
+        }
+    }
 }

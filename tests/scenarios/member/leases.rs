@@ -59,8 +59,6 @@ fn a_lease_lasts_its_time_although_raft_members_get_wall_clocks() {
 }
 
 #[test]
-fn a_hybrid_member_does_not_start_without_a_wall_clock() {
-    let group = &mut started(&Sandbox::<Full>::config(4), 1);
-    group.now.wall = None;
-    assert_eq!(group.start(0), Err(quorate::member::RecoverError::NoWallClock));
+fn a_lease_lasts_its_time_although_hybrid_members_get_wall_clocks() {
+    assert_eq!(faults::<Hybrid<Table, TestKeys>>(Request::Critical, (None, Some(1))), [""; 0]);
 }

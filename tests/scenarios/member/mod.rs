@@ -2,6 +2,7 @@
 
 mod changes;
 mod clients;
+mod clocks;
 mod files;
 mod founding;
 mod fuzz;

@@ -126,31 +126,28 @@ fn a_restarted_replica_applies_every_entry_after_its_snapshot() {
 
 // PBTS and CockroachDB#7326: a timestamp far in the future was accepted, and moved the clocks of all nodes.
 #[test]
-fn a_leader_whose_clock_is_far_ahead_commits_nothing_and_steps_down() {
+fn a_leader_whose_clock_is_far_ahead_moves_no_timestamp() {
     let (mut group, old) = led_group(3);
     submit(&mut group, old, &[open(7)]);
     group.nodes[usize::from(old)].wall_ahead_micros = Some(3_600_000_000);
-    let sum = group.machine(old).state().sum;
-    group.ask(old, Ask::Submit(vec![add(7, 1, 5)])).unwrap();
-    group.settle();
     group.pass(Span::millis(100));
-    assert_eq!(group.machine(old).state().sum, sum);
-    assert!(!group.machine(old).raft().leads(), "a quorum refuses its timestamps");
+    submit(&mut group, old, &[add(7, 1, 5)]);
+    assert_eq!(group.machine(old).state().sum, 5);
+    let right = group.now().wall.unwrap().as_millis();
+    assert!(group.machine(old).applied().stamp.millis().abs_diff(right) <= 250);
 }
 
 #[test]
-fn an_entry_with_a_future_timestamp_is_accepted_once_the_clock_has_reached_it() {
+fn a_follower_whose_clock_is_behind_takes_the_time_of_its_leader() {
     let (mut group, leader) = led_group(3);
     submit(&mut group, leader, &[open(7)]);
     let [late, gone] = others(leader);
     group.crash(Slot::new(gone), 0);
-    group.nodes[usize::from(late)].wall_ahead_micros = Some(-400_000);
+    group.nodes[usize::from(late)].wall_ahead_micros = Some(-3_600_000_000);
+    group.pass(Span::secs(5));
+    group.restart(late);
     submit(&mut group, leader, &[add(7, 1, 5)]);
-    let held = |group: &Group| group.machine(late).raft().log().last().index;
-    let last = group.machine(leader).raft().log().last().index;
-    assert!(held(&group) < last, "its clock does not permit it yet");
-    group.pass(Span::millis(300));
-    assert_eq!(held(&group), last);
+    group.pass(Span::millis(100));
     assert_eq!(group.machine(late).state().sum, 5);
 }
 

@@ -49,6 +49,16 @@ pub(crate) struct Recovery {
     /// For a node with [groups]: let the groups begin empty of which the node has nothing.
     #[arg(long, conflicts_with_all = ["dry_run", "into"])]
     pub(crate) accept_missing: bool,
+    #[command(flatten)]
+    pub(crate) floor: Floor,
+}
+
+/// The option that says how high the fencing tokens of a lost group are.
+#[derive(Args, Clone, Copy, Debug)]
+pub(crate) struct Floor {
+    /// The highest fencing token that any resource has seen. New tokens begin above it, and no date is used.
+    #[arg(long, value_name = "N", value_parser = number)]
+    pub(crate) tokens_above: Option<u64>,
 }
 
 /// The option that chooses what a node runs on.

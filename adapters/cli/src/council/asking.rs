@@ -45,7 +45,7 @@ pub(crate) fn in_cluster(
 }
 
 /// The client that the private key file `key` belongs to.
-pub(super) fn client_of(config: &Config, key: &Path) -> Result<(Keys, ClientId), Failure> {
+pub(crate) fn client_of(config: &Config, key: &Path) -> Result<(Keys, ClientId), Failure> {
     let (keys, refused) = (keys_in(key)?, |error: &dyn Display| {
         Failure::Refused(format!("{}: {error}", key.display()))
     });

@@ -1,7 +1,7 @@
 //! Obtains a lease with time left to use it, and waits for it if asked to.
 
+use super::refusal;
 use super::requests::Requests;
-use super::{refusal, time_until};
 use crate::arguments::LeaseGroup;
 use crate::names::Given;
 use crate::output::tell;
@@ -249,15 +249,17 @@ impl Attempts<'_> {
             // The answer to an earlier attempt was lost. A name that is not unique proves nothing: another process may use that lease.
             Response::Held { holder, token, .. } if *is_unique && holder == own.name => {
                 let renewed = Held::renew(self.client, scope, token, *config)?;
-                renewed.map_err(|refused| Missed::Taken(refusal(scope, Some(token), &refused)))?
+                renewed.map_err(|refused| {
+                    Missed::Taken(refusal(scope, Some(token), &refused, &self.client.time))
+                })?
             }
             taken @ (Response::Held { .. } | Response::Expired { .. }) => {
                 if let Response::Held { token, .. } = taken {
                     self.refused = Some(token);
                 }
-                return Err(Missed::Taken(refusal(scope, None, &taken)));
+                return Err(Missed::Taken(refusal(scope, None, &taken, &self.client.time)));
             }
-            other => return Err(Missed::ForGood(refusal(scope, None, &other))),
+            other => return Err(Missed::ForGood(refusal(scope, None, &other, &self.client.time))),
         };
         held.refreshed(self.client, scope, self.is_enough).map_err(|failure| {
             self.unused = Some(held.token);
@@ -283,11 +285,13 @@ impl Attempts<'_> {
         if is_signed && self.is_taken && uptime() >= self.asked_at + LONGEST_BELIEF {
             return Ok(());
         }
+        let answer = self.client.glance(scope.name, self.is_taken)?;
         // A new lease with the holder's own name may have migrated to it, and then an acquisition claims it.
         let is_foreign = |it: &Lease| it.holder != holder.name || Some(it.token) == self.refused;
         // A Byzantine group notices that a lease has run out only when it orders a request.
-        let is_current = |it: &Lease| !is_signed || !time_until(it.expires_at).is_zero();
-        match self.client.glance(scope.name, self.is_taken)? {
+        let is_current =
+            |it: &Lease| !is_signed || !self.client.time.until(it.expires_at).is_zero();
+        match answer {
             // The first acquisition is always sent, so that a wrong one is refused at once.
             Answer::Lease(Some(lease))
                 if self.is_taken && is_foreign(&lease) && is_current(&lease) =>
@@ -297,6 +301,7 @@ impl Attempts<'_> {
                     scope,
                     None,
                     &Response::Held { holder, token, expires_at },
+                    &self.client.time,
                 )))
             }
             _ => Ok(()),

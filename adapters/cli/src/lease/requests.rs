@@ -1,6 +1,7 @@
 //! A series of requests to a group, with pauses of any length between them.
 
 use super::LeaseClient;
+use super::time::GroupTime;
 use crate::arguments::LeaseGroup;
 use crate::threads::boxed;
 use crate::verdict::Failure;
@@ -16,30 +17,23 @@ pub(super) struct Requests {
     raft: Option<LeaseClient>,
     /// The way through Raft in a group with both protocols.
     unsigned: Option<Box<Self>>,
+    pub(super) time: GroupTime,
+}
+
+/// The same group for requests that are not signed, if it has both protocols.
+pub(super) fn through_raft(group: &LeaseGroup) -> Option<LeaseGroup> {
+    let file = group.council.as_ref()?;
+    let node = quorate_host::config::hybrid::Config::load(file).ok()??.node;
+    let nodes = node.members.iter().map(|it| it.address.clone()).collect();
+    let is_cluster = matches!(crate::files::hybrid_cluster(file), Ok(Some(_)));
+    let number = if is_cluster { group.number } else { node.group.id };
+    Some(LeaseGroup { nodes, number, council: None, key: None, ..group.clone() })
 }
 
 impl Requests {
     pub(super) fn to(group: &LeaseGroup) -> Self {
-        let both = group
-            .council
-            .as_ref()
-            .and_then(|it| quorate_host::config::hybrid::Config::load(it).ok()?);
-        let unsigned = both.map(|quorate_host::config::hybrid::Config { node, .. }| {
-            let nodes = node.members.iter().map(|it| it.address.clone()).collect();
-            let is_cluster = group
-                .council
-                .as_ref()
-                .is_some_and(|it| matches!(crate::files::hybrid_cluster(it), Ok(Some(_))));
-            let number = if is_cluster { group.number } else { node.group.id };
-            Box::new(Self::to(&LeaseGroup {
-                nodes,
-                number,
-                council: None,
-                key: None,
-                ..group.clone()
-            }))
-        });
-        Self { group: group.clone(), raft: None, unsigned }
+        let unsigned = through_raft(group).map(|it| Box::new(Self::to(&it)));
+        Self { group: group.clone(), raft: None, unsigned, time: GroupTime::of(group) }
     }
 
     /// Reads a lease in the way that costs the group least: the signed requests of many clients that wait would hold up the

@@ -18,7 +18,7 @@ use quorate_host::config::{hybrid, hybrid_cluster};
 use quorate_host::group::hybrid_cluster::directory::DIRECTORY;
 use quorate_host::service::lease;
 use quorate_host::start::certified::{Position, Refusal, Trust};
-use quorate_host::storage::backup::Backup;
+use quorate_host::storage::backup::{self, Backup};
 use quorate_std::council::client::Client;
 use std::path::Path;
 
@@ -139,11 +139,14 @@ pub(super) fn restore(
     (file, new): (&Path, &File),
     Signatures { trust, at }: &Signatures,
     accept_missing: bool,
+    floor: Option<u64>,
 ) -> Verdict {
     let needed = "where nodes may lie, a backup counts only with its signatures; give --trust with the file of a former node, which has the keys";
     let former = File::expect(trust.as_ref().ok_or_else(|| Failure::Usage(needed.to_owned()))?)?;
-    let now = Clock::default().now().wall.ok_or(quorate_host::storage::backup::Error::Clock)?;
-    let position = Position::new(*at, now)?;
+    let position = match floor {
+        Some(floor) => Position::above(*at, floor),
+        None => Position::new(*at, Clock::default().now().wall.ok_or(backup::Error::Clock)?)?,
+    };
     let (position, what) =
         match (new, former) {
             (File::Group(new), File::Group(former)) => {
@@ -170,8 +173,9 @@ pub(super) fn restore(
     show(
         "lost: everything that was acknowledged after the backup; a holder may still use a lease from that time until it runs out",
     )?;
+    let when = if floor.is_some() { "" } else { " within an hour" };
     show(&format!(
-        "run the same command on every other founder within an hour, with its own file and with --at {position}"
+        "run the same command on every other founder{when}, with its own file and with --at {position}"
     ))?;
     show(&format!("then start each: quorate serve --config {}", file.display()))
 }

@@ -1,6 +1,6 @@
 //! `quorate backup`, `quorate restore` and `quorate recover` for a node with many groups.
 
-use super::{finish, read_backup, state, written};
+use super::{finish, read_backup, show_tokens, state, written};
 use crate::arguments::{Group, Recovery};
 use crate::output::{Waiting, plain, show, tell};
 use crate::verdict::{Failure, Verdict};
@@ -38,7 +38,13 @@ pub(super) fn backup(into: &Path, cluster: &Group) -> Verdict {
 }
 
 /// Begins a new cluster from one backup, or from a folder of them.
-pub(super) fn restore(from: &Path, node: Node<'_>, asker: &Asker, accept_missing: bool) -> Verdict {
+pub(super) fn restore(
+    from: &Path,
+    node: Node<'_>,
+    asker: &Asker,
+    accept_missing: bool,
+    floor: Option<u64>,
+) -> Verdict {
     refuse_beside(node.2, &[], asker)?;
     finish(node.1, "move the content of its data folder away first")?;
     let remains = if from.is_dir() {
@@ -53,7 +59,7 @@ pub(super) fn restore(from: &Path, node: Node<'_>, asker: &Asker, accept_missing
     };
     describe(&remains)?;
     refuse_missing(from, named(remains.missing()), accept_missing)?;
-    begin(remains, node)
+    begin(remains, node, floor)
 }
 
 pub(super) fn refuse_missing(from: &Path, missing: Option<String>, is_accepted: bool) -> Verdict {
@@ -69,7 +75,7 @@ pub(super) fn refuse_missing(from: &Path, missing: Option<String>, is_accepted: 
 pub(super) fn recover(
     node: Node<'_>,
     asker: &Asker,
-    Recovery { dry_run, into, accept_missing }: &Recovery,
+    Recovery { dry_run, into, accept_missing, floor }: &Recovery,
 ) -> Verdict {
     let begins = !dry_run && into.is_none();
     if begins {
@@ -102,7 +108,7 @@ pub(super) fn recover(
         None if *dry_run => show(
             "nothing was changed; if several nodes are left, collect the latest state of each group with --into",
         ),
-        None => begin(remains, node),
+        None => begin(remains, node, floor.tokens_above),
     }
 }
 
@@ -123,16 +129,20 @@ fn refuse_beside(config: &Config, known: &[(NodeId, String)], asker: &Asker) -> 
     })
 }
 
-fn begin(remains: Remains, (file, _, config): Node<'_>) -> Verdict {
+fn begin(remains: Remains, (file, _, config): Node<'_>, floor: Option<u64>) -> Verdict {
     let (factor, empty) = (remains.replication_factor(config), named(remains.missing()));
-    let begun =
-        remains.begin_cluster(config, || state(StateLimits::default()), Clock::default().now())?;
+    let begun = remains.tokens_above(floor).begin_cluster(
+        config,
+        || state(StateLimits::default()),
+        Clock::default().now(),
+    )?;
     let (node, address) = (config.node.id, config.address());
     empty.map_or(Ok(()), |it| show(&format!("empty: {it}")))?;
     show(
         "lost: everything that the groups acknowledged after these entries; a holder may still use a lease from that time until it \
-          runs out, with a lower fencing token than each new one, if this machine's clock is right",
+          runs out, with a lower fencing token than each new one",
     )?;
+    show_tokens(floor)?;
     show(&format!(
         "node {node} is the only node of the new cluster {:016x}, which refuses all former nodes; its replication factor is {factor}",
         begun.identity

@@ -6,10 +6,9 @@ use crate::output::{Waiting, plain, readable, show};
 use crate::verdict::{Failure, Verdict};
 use quorate::id::{GroupId, NodeId};
 use quorate::lease::Table;
-use quorate::time::Wall;
 use quorate_host::__private::{Exchange, refound, replica_in};
 use quorate_host::client::session;
-use quorate_host::clock::{Clock, random};
+use quorate_host::clock::random;
 use quorate_host::disk::folder::StateLimits;
 use quorate_host::group::cluster::directory::DIRECTORY;
 use quorate_host::storage::backup::Backup;
@@ -65,10 +64,8 @@ pub(super) fn run(
         other => other.into(),
     })?;
     if done.state.is_none() {
-        let now = Clock::default().now().wall.map_or(0, Wall::as_micros);
-        let age = readable(Duration::from_micros(now.saturating_sub(done.at.number())));
         show(&format!(
-            "nothing was changed: the same command has begun group {group} anew {age} ago, and it has a quorum"
+            "nothing was changed: the same command has begun group {group} anew before, and it has a quorum"
         ))?;
     }
     if let Some(first) = done.state.as_ref().or(backup) {

@@ -59,6 +59,7 @@ impl Replay {
             }
             if !step.is_same() {
                 describe(&tape)?;
+                show("only the version that has recorded a node is certain to replay it alike")?;
                 show(&differs(&step))?;
                 return Ok(false);
             }

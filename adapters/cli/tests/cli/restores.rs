@@ -150,7 +150,7 @@ fn only_an_empty_node_with_the_same_limits_joins_a_restored_group() {
 }
 
 #[test]
-fn a_restore_with_a_clock_that_was_ahead_gives_no_token() {
+fn a_restore_with_a_clock_that_was_ahead_warns_and_the_next_one_asks_for_a_floor() {
     let mut group = raft(1).start();
     let backup = Backup::load(&lose_all(&mut group)).unwrap();
     let mut now = Clock::default().now();
@@ -158,8 +158,18 @@ fn a_restore_with_a_clock_that_was_ahead_gives_no_token() {
     restore(&Config::load(&group.config(1)).unwrap(), &backup, Beside::new(lease::table()), now)
         .unwrap();
     group.start(1);
-    group.await_line(1, "a later restore would give lower fencing tokens");
-    assert_ne!(group.await_end(1), Some(0));
+    group.await_line(1, "ahead of the wall clock");
+    let token = |printed: String| -> u64 {
+        let row: serde_json::Value = serde_json::from_str(&printed).unwrap();
+        row["token"].as_u64().unwrap()
+    };
+    let first = token(group.ask("lease acquire door --holder ann --for 1h --json").done());
+    group.kill(1);
+    let asked = group.run_on(1, "recover");
+    assert!(asked.code != Some(0) && asked.err.contains("--tokens-above N"), "{asked:?}");
+    group.run_on(1, &format!("recover --tokens-above {first}")).done();
+    group.start(1);
+    assert!(token(group.ask("lease acquire gate --holder bob --for 1h --json").done()) > first);
 }
 
 #[test]

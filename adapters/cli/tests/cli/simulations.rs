@@ -56,16 +56,16 @@ fn an_option_without_effect_on_the_machine_is_refused() {
 }
 
 #[test]
-fn a_family_of_faults_is_drawn_only_if_it_is_named() {
+fn a_family_of_faults_is_switched_on_by_its_name() {
     let run = "sim run --machine member --seeds 0..1 --story";
-    assert!(!quorate(run).done().contains("ClockSet"));
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().display();
-    let ran = quorate(&format!("{run} --faults wall-clocks --out {out}"));
-    assert!(ran.out.contains("ClockSet") || ran.out.contains("--faults wall-clocks"), "{ran:?}");
+    let usual = quorate(run).done();
+    let ran = quorate(&format!("{run} --faults slow-links --out {out}"));
+    assert!(ran.code != Some(2) && ran.out != usual, "{ran:?}");
 
     let ran = quorate(&format!("{run} --faults clocks"));
-    assert!(ran.code == Some(2) && ran.err.contains("wall-clocks, changes"), "{ran:?}");
+    assert!(ran.code == Some(2) && ran.err.contains("changes, slow-links"), "{ran:?}");
 }
 
 #[test]

@@ -40,7 +40,7 @@ pub trait Exchange {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Refounded {
-    /// Its first entry: a time in microseconds since 1970.
+    /// Its first entry. All new fencing tokens are above it.
     pub at: Index,
     /// Its first state. `None` if an earlier command has done the work.
     pub state: Option<Backup>,

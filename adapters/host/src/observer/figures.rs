@@ -46,9 +46,7 @@ impl Observer {
         now: Now,
         replica: &Replica<S>,
     ) -> impl Iterator<Item = (&'static str, u64)> {
-        self.clocks.difference(now, replica).into_iter().flat_map(|(ahead, behind)| {
-            [("clock_ahead_ms", ahead.as_millis()), ("clock_behind_ms", behind.as_millis())]
-        })
+        self.clocks.figures(now, replica.time(now))
     }
 
     /// If this node leads: how many entries each other member has not acknowledged, and for how long it is silent.

@@ -17,6 +17,7 @@ pub(crate) mod refusals;
 mod silence;
 mod survey;
 
+pub(crate) use clocks::Clocks;
 pub(crate) use cluster::{ClusterObserver, Totals};
 pub use durations::Durations;
 pub use events::EventLog;
@@ -33,13 +34,12 @@ use crate::service::Service;
 use crate::signing::words::{Names, REPLACE};
 use crate::sorted::SortedMap;
 use crate::wire::address_book::Book;
-use clocks::Clocks;
 use leader::Leadership;
 use quorate::event::{Event, SteppedDown};
 use quorate::id::{Members, NodeId, Slot};
 use quorate::membership::roster::MemberId;
 use quorate::raft::Message;
-use quorate::replica::{Entry, Input, Output, Replica};
+use quorate::replica::{Input, Output, Replica};
 use quorate::time::{Instant, Now, Span};
 use quorate::{Outbox, Refused};
 use recording::Recorder;
@@ -121,11 +121,6 @@ impl Observer {
     pub(crate) fn note_unused(&mut self, lines: &[String]) {
         lines.iter().for_each(|line| self.say(Some(Line::new(Level::Warn, line))));
         self.unused = lines.to_vec();
-    }
-
-    /// Notes that the group alone was restored, in a cluster.
-    pub(crate) const fn note_restored(&mut self) {
-        self.clocks.is_restored = true;
     }
 
     /// Takes the lines about where the node's file differs from the group's state, and logs the new ones.
@@ -217,7 +212,6 @@ impl Observer {
     /// Takes the events of a step, and looks who leads after it.
     pub(crate) fn observe<S: Service>(&mut self, now: Now, replica: &Replica<S>, book: &Book) {
         let (happened, name) = (std::mem::take(&mut self.happened), |slot| name_of(book, slot));
-        self.clocks.stepped(happened.iter().any(|it| matches!(it, Event::StampTooEarly { .. })));
         for event in happened {
             self.note(now, event, name);
         }
@@ -243,15 +237,19 @@ impl Observer {
         }
     }
 
-    /// Takes the entries of a member's message, after the step.
+    /// Takes a member's message, after the step. New entries tell the time: those of the leader's own term that it has not committed.
     pub(crate) fn received<S: Service>(
         &mut self,
         now: Now,
-        from: Slot,
-        (message, entries): (&Message, &[Entry<S::Command>]),
+        message: &Message,
         replica: &Replica<S>,
     ) {
-        self.clocks.received(now, from, (message, entries), replica);
+        if let Message::Append { term, prev, entries, count: 1.., commit, .. } = *message
+            && entries == term
+            && commit <= prev.index
+        {
+            self.clocks.look(now, replica.time(now), || replica.raft().log().last().term == term);
+        }
     }
 
     /// Takes an event of the council beside the replica. Returns the lines for the log.
@@ -277,27 +275,12 @@ impl Observer {
         }
     }
 
-    /// What keeps the node from working, if its clock or that of another member does.
-    pub(crate) fn trouble<S: Service>(
-        &self,
-        now: Now,
-        replica: &Replica<S>,
-        book: &Book,
-    ) -> Option<String> {
-        self.clocks.trouble(now, replica, |slot| book.entry(slot).map(|entry| entry.node))
+    /// How the node's wall clock differs from the group's time, if it does.
+    pub(crate) fn trouble<S: Service>(&self, now: Now, replica: &Replica<S>) -> Option<String> {
+        self.clocks.trouble(now, replica.time(now))
     }
 
-    /// The same, if the node appends no entries because of it.
-    pub(crate) fn refusal<S: Service>(
-        &self,
-        now: Now,
-        replica: &Replica<S>,
-        book: &Book,
-    ) -> Option<String> {
-        self.clocks.refusal(now, replica, |slot| book.entry(slot).map(|entry| entry.node))
-    }
-
-    /// Ends a turn. Returns the lines for the log, and one about clocks that a person must correct.
+    /// Ends a turn. Returns the lines for the log, and one about the wall clock.
     pub(crate) fn turn<S: Service>(
         &mut self,
         now: Now,
@@ -319,9 +302,12 @@ impl Observer {
         if waits.is_some() || !silent.is_empty() {
             waits.into_iter().chain(silent).for_each(|line| self.say(Some(line)));
         }
-        let clocks =
-            self.clocks.line(now, replica, |slot| book.entry(slot).map(|entry| entry.node));
-        (std::mem::take(&mut self.lines), clocks)
+        let time = replica.time(now);
+        // A follower asks for the time only while something is measured, or where members may lie.
+        let asks =
+            || self.council.is_some() || (S::MEASURES_TIME && replica.state().due().is_some());
+        self.clocks.look(now, time, || raft.leads() || (raft.leader().is_some() && asks()));
+        (std::mem::take(&mut self.lines), self.clocks.line(now, time))
     }
 
     fn note(&mut self, now: Now, event: Event, name: impl Fn(Slot) -> String) {

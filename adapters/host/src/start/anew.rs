@@ -23,7 +23,7 @@ use crate::storage::asides::Records;
 use crate::storage::backup::inventory::Inventory;
 use crate::storage::backup::overlay::Overlay;
 use crate::storage::backup::replacing::replace;
-use crate::storage::backup::{Backup, Begun, Error, Export};
+use crate::storage::backup::{Backup, Basis, Begun, Error, Export, Reached, first_position};
 use crate::storage::database;
 use crate::storage::divergence::merged_at;
 use crate::storage::platform::{Os, Platform as _};
@@ -32,7 +32,7 @@ use crate::storage::store::OpenError;
 use quorate::hlc::Stamp;
 use quorate::id::{EntryId, GroupId, Incarnation, Index, NodeId};
 use quorate::replica::Body;
-use quorate::time::{Now, Wall};
+use quorate::time::Now;
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -55,6 +55,8 @@ pub struct Remains {
     unmerged: Records,
     /// The last incarnation of the node, and the lock on its folder.
     former: Option<(u64, Lock)>,
+    /// The highest fencing token that the operator knows.
+    floor: Option<u64>,
 }
 
 /// Each group, the folder of its database, and the entries of its log.
@@ -69,21 +71,20 @@ impl Remains {
     pub fn of_node<S: Service>(
         config: &Config,
         state: impl Fn() -> S + Send + 'static,
-        now: Now,
+        _: Now,
     ) -> Result<Self, Error> {
         let data = &config.node.data;
         if folder::check_empty(data).is_ok() {
             return Err(Error::Empty { folder: data.clone() });
         }
         database::refuse_database(&Os, data)?;
-        Self::read(config, state, now).map(|it| it.0)
+        Self::read(config, state).map(|it| it.0)
     }
 
     /// The same. If the states are databases, it returns their folders and logs in place of backups.
     pub(super) fn read<S: Service>(
         config: &Config,
         state: impl Fn() -> S + Send + 'static,
-        now: Now,
     ) -> Result<(Self, Left<S::Command>), Error> {
         let (data, me) = (&config.node.data, NodeId::new(config.node.id));
         let lock = folder::lock(data, &data.display().to_string())?;
@@ -95,7 +96,7 @@ impl Remains {
         )?;
         let (former, disks) =
             (folder.incarnation(), (folder, Overlay::of(&data.join("log"))?, options()));
-        let opened = recover((config, true), disks, (LIMITS, [0, 0]), (now, None), state)?;
+        let opened = recover((config, true), disks, (LIMITS, [0, 0]), state)?;
         let (mut driver, mut it) = (opened.driver, Self::default());
         let others = driver.view.others().into_iter();
         it.others
@@ -168,6 +169,12 @@ impl Remains {
             .then(|| self.backups.insert(backup.group, backup))?
     }
 
+    /// With the highest fencing token that any resource has seen of any group, the new tokens are above it, and no date is used.
+    #[must_use]
+    pub fn tokens_above(self, floor: Option<u64>) -> Self {
+        Self { floor, ..self }
+    }
+
     /// What is known of the lost cluster.
     #[must_use]
     pub const fn inventory(&self) -> &Inventory {
@@ -212,7 +219,7 @@ impl Remains {
         state: impl Fn() -> S,
         now: Now,
     ) -> Result<Begun, Error> {
-        self.begin_with(config, state, now, |_| Ok(()))
+        self.begin_with(config, state, now, |_, _| Ok(()))
     }
 
     /// Adds a group of this node whose state is in the backup of a database.
@@ -233,24 +240,24 @@ impl Remains {
         open: impl Fn(GroupId, &Path) -> Result<D, Failed>,
         now: Now,
     ) -> Result<Begun, Error> {
-        self.begin_with(config, Hosted::<OnDisk<D>>::default, now, |data| {
+        self.begin_with(config, Hosted::<OnDisk<D>>::default, now, |data, at| {
             Os.open(&data.join(database::FOLDER))?;
             exports.try_for_each(|it| {
                 let (group, export) = it?;
                 let folder =
                     data.join(database::FOLDER).join(database::subfolder(group, FIRST_EPOCH));
-                export.import((data, &folder), |it| open(group, it), LIMITS.sessions, now)
+                export.import((data, &folder), |it| open(group, it), LIMITS.sessions, at)
             })
         })
     }
 
-    /// `complete` adds files to the new data folder.
+    /// `complete` adds files to the new data folder, whose logs begin after the position that it gets.
     fn begin_with<S: Service>(
         mut self,
         config: &Config,
         state: impl Fn() -> S,
         now: Now,
-        complete: impl FnOnce(&Path) -> Result<(), Error>,
+        complete: impl FnOnce(&Path, Index) -> Result<(), Error>,
     ) -> Result<Begun, Error> {
         let data = &config.node.data;
         let former = self
@@ -265,10 +272,10 @@ impl Remains {
             );
             return Err(OpenError::Groups(why).into());
         }
-        let (time, identity) =
-            ((Index::new(now.wall.map(Wall::as_micros).ok_or(Error::Clock)?), now), Os.random());
+        let at = first_position(Basis::of(now, self.floor), Reached::in_backups(self.backups()))?;
+        let identity = Os.random();
         let factor = self.replication_factor(config);
-        let first = |it: &Backup| anew::group(it, state(), time);
+        let first = |it: &Backup| anew::group(it, state(), at);
         let mut tasks = self.backups().map(first).collect::<Result<Vec<_>, _>>()?;
         tasks.push(anew::remember(&self.others));
         // No replica of the new cluster has such an epoch, so the node offers these changes to their groups.
@@ -287,11 +294,11 @@ impl Remains {
                 node,
                 (identity, factor),
                 (groups, &self.inventory),
-                time,
+                at,
             )?);
             let (mut log, _) = SharedLog::open(Os.open(&path.join("log"))?, options())?;
             log.perform(tasks.into_iter()).map_err(|it| OpenError::Groups(it.to_string()))?;
-            complete(path)?;
+            complete(path, at)?;
             // A copy that is made before the first start must be noticed too.
             Os.accept_copy(path);
             Ok(folder.record_log()?)

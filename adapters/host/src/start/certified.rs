@@ -19,7 +19,9 @@ use crate::group::hybrid_cluster::site::Site;
 use crate::service::Service;
 use crate::service::application::{Application, Hosted};
 use crate::sorted::{SortedMap, SortedSet};
-use crate::storage::backup::{self, Backup, empty_replica, replica_of};
+use crate::storage::backup::{
+    self, Backup, Basis, Reached, empty_replica, first_position, replica_of,
+};
 use crate::storage::platform::{Os, Platform as _};
 use quorate::codec::Codec;
 use quorate::id::{GroupId, Index, Members, NodeId, Slot};
@@ -49,11 +51,12 @@ fn refusal(why: impl fmt::Display) -> Refusal {
     Refusal(why.to_string())
 }
 
-/// Where the log of a new group begins: a time in microseconds since 1970. So its fencing tokens are above those of the former group.
+/// Where the log of a new group begins: at the wall clock in microseconds since 1970, or above a floor. So its fencing tokens are above those of the former group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Position {
-    micros: u64,
-    is_given: bool,
+    basis: Basis,
+    /// The number that the first founder has got.
+    given: Option<u64>,
 }
 
 impl Position {
@@ -61,22 +64,35 @@ impl Position {
     ///
     /// # Errors
     /// If the number is no time of the last hour. It may then be that of an earlier restore, whose tokens would be given again.
+    /// [`above`](Self::above) needs no date.
     pub fn new(number: Option<u64>, now: Wall) -> Result<Self, Refusal> {
         let (now, ahead) =
             (now.as_micros(), quorate::hlc::Config::default().max_offset.as_micros());
-        let at = Some(number.unwrap_or(now))
-            .filter(|it| (now.saturating_sub(VALID.as_micros())..=now + ahead).contains(it));
-        let why = "the position is no time of the last hour; check the clocks, and restore all founders anew";
-        at.map(|it| Self { micros: it, is_given: number.is_some() }).ok_or_else(|| refusal(why))
+        let at = Some(number.unwrap_or(now)).filter(|it| {
+            (now.saturating_sub(VALID.as_micros())..=now.saturating_add(ahead)).contains(it)
+        });
+        let why = "by this wall clock, the position is no time of the last hour; restore all founders anew with the same --tokens-above N \
+                   (in code, `tokens_above`), where N is the highest fencing token that any resource has seen";
+        let wall = at.map(Wall::from_micros).ok_or_else(|| refusal(why))?;
+        Ok(Self { basis: Basis::Clock(Some(wall)), given: number })
+    }
+
+    /// A position above `floor`, which is the highest fencing token that any resource has seen. Every founder gives the same floor.
+    /// With the `number` that the restore of the first has returned, the others check that they begin alike.
+    #[must_use]
+    pub const fn above(number: Option<u64>, floor: u64) -> Self {
+        Self { basis: Basis::Floor(floor), given: number }
     }
 
     /// The last bits come from the keys of the founders. So the number of an earlier restore, which had other founders, is noticed.
-    fn for_founders(self, file: &hybrid::Config) -> Result<Index, Refusal> {
+    fn for_founders(self, file: &hybrid::Config, reached: Reached) -> Result<Index, Refusal> {
         let keys = String::from_iter(file.council.members.iter().map(|it| it.key.to_lowercase()));
         let mark = quorate::codec::digest(keys.as_bytes()) & MARK;
-        let at = self.micros - (self.micros.wrapping_sub(mark) & MARK);
-        let why = "the position was made for other founders; all files must list the same members, and a new restore needs a new position";
-        if self.is_given && at != self.micros { Err(refusal(why)) } else { Ok(Index::new(at)) }
+        let unmarked = first_position(self.basis, reached).map_err(refusal)?.number();
+        let at = unmarked - (unmarked.wrapping_sub(mark) & MARK);
+        let why = "the position was made for other founders or another floor; all files must list the same members, all founders need the \
+                   same --tokens-above, and a new restore needs a new position";
+        if self.given.is_some_and(|it| it != at) { Err(refusal(why)) } else { Ok(Index::new(at)) }
     }
 }
 
@@ -169,9 +185,10 @@ impl Trust {
         at: Position,
     ) -> Result<u64, Refusal> {
         self.check_founder(new)?;
-        let at = at.for_founders(new)?;
         let backup = self.checked::<S>(GroupId::new(self.file.node.group.id), backup)?;
-        let first = first(replica(new, &backup, state)?, (at, founders(new)), |_| ())?;
+        let replica = replica(new, &backup, state)?;
+        let at = at.for_founders(new, Reached::of(replica.applied()))?;
+        let first = first(replica, (at, founders(new)), |_| ())?;
         restored::write(&Os, new, [(GroupId::new(new.node.group.id), first)].into())
             .map(|()| at.number())
             .map_err(refusal)
@@ -195,7 +212,13 @@ impl Trust {
         );
         let (_, former, of_directory) = self.cluster.as_ref().ok_or_else(|| refusal(why))?;
         self.check_founder(file)?;
-        let at = at.for_founders(file)?;
+        // A node checks the groups of the others too, so that all founders succeed or none.
+        let mut backups = SortedMap::new();
+        for group in former.groups.keys().filter(|it| !self.missing.contains(it)) {
+            backups.insert(*group, self.checked::<S>(*group, &load(*group).map_err(Refusal)?)?);
+        }
+        let at =
+            at.for_founders(file, Reached::in_backups(backups.values().chain([of_directory])))?;
         let (mut directory, mut all) = (directory_of(new, former)?, SortedMap::new());
         let blank = |founders| {
             let mut state = state();
@@ -208,12 +231,11 @@ impl Trust {
             directory.blanks.insert(founders as u8, blank(Members::first(founders))?.snapshot);
         }
         for (group, placement) in &directory.groups {
-            let first = if self.missing.contains(group) {
-                blank(placement.members)?
-            } else {
-                // A node checks the groups of the others too, so that all founders succeed or none.
-                let backup = self.checked::<S>(*group, &load(*group).map_err(Refusal)?)?;
-                first(replica(file, &backup, state())?, (at, placement.members), |_| ())?
+            let first = match backups.remove(group) {
+                Some(backup) => {
+                    first(replica(file, &backup, state())?, (at, placement.members), |_| ())?
+                }
+                None => blank(placement.members)?,
             };
             all.extend(placement.slot_of(file.council.me).map(|_| (*group, first)));
         }

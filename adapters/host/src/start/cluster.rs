@@ -15,7 +15,6 @@ use crate::group::cluster::hints;
 use crate::group::cluster::known::{Known, Life};
 use crate::group::cluster::refounding::Refounding;
 use crate::group::cluster::rules::Raising;
-use crate::group::cluster::state::State;
 use crate::group::cluster::view::{Stored, View};
 use crate::logging::{Level, Line};
 use crate::service::Service;
@@ -24,13 +23,12 @@ use crate::storage::platform::{Os, Platform};
 use crate::storage::shared_log::{SharedLog, options};
 use crate::storage::store::{OpenError, in_log};
 use crate::wire::introduction::Run;
-use quorate::hlc;
 use quorate::id::{Incarnation, Members, NodeId, Slot};
 use quorate::limits::Limits;
 use quorate::membership::detector;
 use quorate::node::{self, Node};
 use quorate::raft::Raft;
-use quorate::time::{Now, Span, Wall};
+use quorate::time::{Now, Span};
 use std::fmt;
 
 /// The group in the identity of a folder with many groups. No single group has this number.
@@ -63,11 +61,11 @@ pub struct Opened<S: Service, D: Disk = RealDisk> {
 /// [`OpenError`]; no group was changed.
 pub fn open<S: Service>(
     config: &Config,
-    now: Now,
+    _: Now,
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S>, OpenError> {
     refuse_tls(config)?;
-    open_in(&Os, (config, false), (now, None), state, |line| line.log())
+    open_in(&Os, (config, false), state, |line| line.log())
 }
 
 /// A host that opens the node itself would run it without its certificate.
@@ -77,12 +75,10 @@ fn refuse_tls(config: &Config) -> Result<(), OpenError> {
     config.identity.as_ref().map_or(Ok(()), |_| Err(OpenError::Groups(why.to_owned())))
 }
 
-/// Like [`open`], on any platform, and for a server or another host. `time` has the present time, and since when the wall clock
-/// was not set. `log` takes the lines for the operator.
+/// Like [`open`], on any platform, and for a server or another host. `log` takes the lines for the operator.
 pub(crate) fn open_in<S: Service, P: Platform>(
     platform: &P,
     (config, is_server): (&Config, bool),
-    time: (Now, Option<Wall>),
     state: impl Fn() -> S + Send + 'static,
     mut log: impl FnMut(Line),
 ) -> Result<Opened<S, P::Disk>, OpenError> {
@@ -102,7 +98,7 @@ pub(crate) fn open_in<S: Service, P: Platform>(
     let segment_bytes = platform.segment_bytes(options().segment_bytes);
     let disks = (folder, disk, Options { segment_bytes, salt: platform.random() });
     let chosen = (platform.limits(LIMITS), [platform.random(), platform.random()]);
-    let mut opened = recover((config, is_server), disks, chosen, time, state)?;
+    let mut opened = recover((config, is_server), disks, chosen, state)?;
     let (is_copy, name) = (platform.check_copy(data, config.accept_copy), data.display());
     if opened.known.refused.take_if(|_| config.accept_copy).is_some() {
         warn(&format!(
@@ -154,12 +150,11 @@ fn refuse_only_voter<S: Service>(
 pub fn open_on<S: Service, D: Disk>(
     config: &Config,
     disks: (Folder<D>, D, Options),
-    now: Now,
+    _: Now,
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S, D>, OpenError> {
     refuse_tls(config)?;
-    let opened =
-        recover((config, false), disks, (LIMITS, [random(), random()]), (now, None), state)?;
+    let opened = recover((config, false), disks, (LIMITS, [random(), random()]), state)?;
     // The caller runs no trial.
     opened.known.refused.clone().map_or(Ok(opened), |why| Err(OpenError::Groups(why)))
 }
@@ -168,7 +163,6 @@ pub(super) fn recover<S: Service, D: Disk>(
     (config, is_server): (&Config, bool),
     (mut folder, disk, options): (Folder<D>, D, Options),
     (limits, [seed, run]): (Limits, [u64; 2]),
-    (now, steady_since): (Now, Option<Wall>),
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S, D>, OpenError> {
     let lost = |error: &dyn fmt::Display| OpenError::Groups(format!("{error}: {REMEDY}"));
@@ -222,7 +216,6 @@ pub(super) fn recover<S: Service, D: Disk>(
         seed,
         unused: config.unused.clone(),
         boot: contents.boot,
-        steady_since: steady_since.map(|it| (now, it)),
         has_jobs: is_server,
         state: Box::new(state),
     };
@@ -252,8 +245,6 @@ pub(super) fn recover<S: Service, D: Disk>(
             settings.open(&mut node, group, image)?;
         }
     }
-    settings.steady_since = None;
-    check_clock(&node, now)?;
     let driver =
         Driver::new(node, settings, (view, life), Raising::new(slot, config.rules, is_server));
     Ok(Opened { driver, log, known, life, folder, asides: contents.asides })
@@ -292,15 +283,5 @@ fn node_config(me: NodeId, timeout: Span, incarnation: Incarnation) -> node::Con
         },
         // A third of the heartbeat interval.
         grain: timeout.divided(9),
-    }
-}
-
-/// Refuses a clock that is behind the newest entry of a log.
-fn check_clock<S: Service>(node: &Node<State<S>>, now: Now) -> Result<(), OpenError> {
-    let most = hlc::Config::default().max_offset;
-    let ahead = node.groups().filter_map(|group| node.group(group)?.clock().ahead_by(now));
-    match ahead.max().filter(|ahead| *ahead > most) {
-        Some(behind) => Err(OpenError::Clock { behind }),
-        None => Ok(()),
     }
 }

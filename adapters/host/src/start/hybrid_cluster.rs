@@ -242,10 +242,7 @@ pub(crate) fn recover<S: Service<Command: Codec>>(
     let inner = GroupCore::new(group, generation, config.ids())
         .calling(names.0.clone())
         .restored(first.map(|it| it.snapshot).or_else(|| restored?.1.map(<[u8]>::to_vec)));
-    let mut driver = Driver::new(&config.node, Degradable { inner, alone }, book);
-    if seat.restored.is_some() {
-        driver.observer_mut().note_restored();
-    }
+    let driver = Driver::new(&config.node, Degradable { inner, alone }, book);
     let recovered = Recovered { config, names, driver, council, lifecycle, accepted };
     Ok(ServedMember::start(now, recovered, Some(own.clock.clone())))
 }
@@ -278,20 +275,12 @@ fn group<S: Service<Command: Codec>>(
     // The heartbeats of the directory show whether the node is ready.
     setup.raft.rests = seat.config.node.group.id != DIRECTORY.number();
     (setup.raft.boot, setup.raft.heartbeat) = (own.boot, setup.raft.election_timeout.divided(3));
-    let (max_offset, damaged) =
-        (setup.clock.max_offset, |it| StartError::Node(OpenError::Recover(it)));
+    let damaged = |it| StartError::Node(OpenError::Recover(it));
     let mut replica = Replica::recover(setup, state, first).map_err(damaged)?;
     writes
         .iter()
         .try_for_each(|(write, entries)| replica.replay(write, entries))
         .map_err(damaged)?;
-    // Only the start of the node is refused. Later replicas wait for the clock, as one that runs does.
-    let is_first = own.boot as u32 == 1;
-    if let Some(behind) =
-        replica.clock().ahead_by(now).filter(|ahead| is_first && *ahead > max_offset)
-    {
-        return Err(StartError::Node(OpenError::Clock { behind }));
-    }
     let group = Group::quiescing(replica.with_reserve()).map_err(StartError::Group)?;
     let group = own.wall_clock.start(now, stored.held_back, group);
     Ok(newest

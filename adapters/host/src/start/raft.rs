@@ -49,7 +49,7 @@ pub(crate) fn open<S: Service, P: Platform>(
     let data = &config.node.data;
     let disks = store::disks_of(platform, config, Some(settings.state))?;
     let (replica, store) = store::open_on(config, disks, state, now, recorder)?;
-    positions::check(&replica, now, data)?;
+    positions::warn(&replica, now, data);
     let is_copy = platform.check_copy(data, settings.accept_copy);
     let folder = platform.open(data).map_err(|error| OpenError::Folder(error.into()))?;
     let raft = replica.raft();

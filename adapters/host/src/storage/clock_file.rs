@@ -1,38 +1,21 @@
-//! The file `clock`, by which a node notices that its wall clock was set while it was down.
+//! The file `clock`, by which a hybrid node notices that its wall clock was set while it was down. Only groups below rules 8 need it.
 //!
-//! The wall clock less the computer's uptime is the *boot time*. Only a step of the wall clock and a reboot change it. A node whose state
-//! measures time stores it, and compares it at each start and in each step.
+//! The wall clock less the computer's uptime is the *boot time*. Only a step of the wall clock and a reboot change it. A hybrid node whose
+//! state measures time stores it, and compares it at each start and in each step. Each member below rules 8 also stores a [`HeldBack`].
 //!
-//! - A member of a Raft group counts the time since its last entry only if the boot time has not changed since.
-//! - A member of a hybrid group must have the same time as the others. It holds the time back by the size of the step, as if it had seen
-//!   it. After a reboot that size is unknown, so the member is in doubt until others have told it the time (C24).
+//! - Below rules 7 nobody may be able to tell a member the time. So it begins with its wall clock, less what it has stored, and less the steps since.
+//! - One can go back to version 0.1.2 while the group has rules 7. That version begins in the same way, and asks others only after a reboot.
 //!
-//! | since the last entry | Raft group or cluster | hybrid group or cluster |
-//! |---|---|---|
-//! | only the processes have restarted | the outage counts | the outage counts |
-//! | the clocks were set too | the time goes on from the last entry | the outage counts, and the step does not; outside Linux as after a reboot |
-//! | the computers have rebooted | the time goes on from the last entry | the time goes on from the last entry |
-//!
-//! If the time goes on from the last entry, each lease lasts as long again as it had left then. The same happens if a rebooted Raft member
-//! is elected before it has heard a leader, and after any outage if a follower's clock is always ahead by more than 250 ms.
-//!
-//! A hybrid member that has rebooted, or is new, takes no normal commands until `f + 1` others have told it the time. That takes one round
-//! trip, and `quorate status` says that it waits. If too few others know the time, the group ends two epochs and goes on from its last entry.
-//! This needs rules 7. With lower rules a hybrid member trusts its wall clock after a reboot.
-//!
-//! A data folder that stores no boot time yet cannot show a step. So the wall clock counts at the first start after a restore, and at the first
-//! one after an upgrade from version 0.1.1 or earlier. A host that stores the log by itself must call `Replica::trust_wall_clock_since` or
-//! `Group::with_time_in_doubt`.
+//! Nodes of Raft groups and their clusters have no use for the file. Their timestamps are marked, and version 0.1.2 goes on from a marked
+//! timestamp without its wall clock. A file that it has left shows it each step since.
 
 use super::platform::{Platform, read_if_present, replace_file};
 use super::sealed;
 use crate::disk::{self, Disk};
-use crate::observer::recording::Recorder;
 use quorate::StateMachine;
 use quorate::group::{Command, Group, HashFunction};
 use quorate::hlc::Stamp;
-use quorate::replica::Replica;
-use quorate::time::{Now, Span, Wall};
+use quorate::time::{Now, Span};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
@@ -184,24 +167,6 @@ impl ClockWatch {
         Self { present: Some((boot, reading)), is_stored }
     }
 
-    /// Since when the wall clock was not set.
-    pub(crate) fn steady_since(&self) -> Option<Wall> {
-        self.present.map(|it| Wall::from_micros(it.1.since))
-    }
-
-    /// Tells that to a member of a Raft group that starts, and to its recording.
-    pub(crate) fn tell<S: StateMachine>(
-        &self,
-        now: Now,
-        replica: &mut Replica<S>,
-        recorder: Option<&mut Recorder>,
-    ) {
-        if let Some(since) = self.steady_since() {
-            replica.trust_wall_clock_since(now, since);
-            recorder.into_iter().for_each(|it| it.trust_wall_clock_since(now, since));
-        }
-    }
-
     /// The sum of the steps until now, in microseconds.
     pub(crate) fn steps(&self, now: Now) -> Option<i64> {
         let (boot, last) = self.present?;
@@ -213,7 +178,7 @@ impl ClockWatch {
         if is_in_doubt { IN_DOUBT } else { self.present.map_or(0, |it| it.1.reboot) }
     }
 
-    /// Gives a hybrid member that starts its time. It is in doubt if it is new, if its computer has rebooted, or if its host cannot tell.
+    /// Gives a hybrid member that starts the time that it needs below rules 7.
     pub(crate) fn start<S: StateMachine<Command: Command>, H: HashFunction>(
         &self,
         now: Now,
@@ -221,10 +186,7 @@ impl ClockWatch {
         group: Group<S, H>,
     ) -> Group<S, H> {
         let last = group.replica().clock().last();
-        let is_known = self.present.is_some_and(|it| it.1.reboot == stored.known_after);
-        let group =
-            group.with_time_held_back(now, self.held_back(now, stored, last)).asking_for_time();
-        if is_known && last > Stamp::ZERO { group } else { group.with_time_in_doubt(now) }
+        group.with_time_held_back(now, self.held_back(now, stored, last)).asking_for_time()
     }
 
     /// How far such a member must hold the time back. Its log ends with the timestamp `last`.

@@ -31,7 +31,7 @@ pub const DEGRADED: u64 = u64::MAX - 1_000;
 /// | `commit_us_…` | the same for the commands of clients, from their submission at the leader until they were applied |
 /// | `lag_node_2` | on a leader: how many entries node 2 has not acknowledged |
 /// | `silent_ms_node_2` | on a leader: for how long it has not heard node 2 |
-/// | `clock_ahead_ms`, `clock_behind_ms` | how far this node's civil clock differs from the group's time, if entries have lately shown it |
+/// | `clock_ahead_ms`, `clock_behind_ms` | how far this node's wall clock differs from the group's time, if the node knows that time |
 /// | `rules`, `rules_known` | the [rules number](crate::service::rules) of the state, and the highest to which this node agrees |
 /// | `rules_held_by_2` | 1 if node 2 did not agree to a higher number when this node last asked |
 /// | `council_view`, `council_primary`, … | in a group that tolerates lying members: what the node's member of the council says |
@@ -53,6 +53,9 @@ pub(crate) const REMOVED: u64 = u64::MAX - 1_005;
 
 /// Between the nodes of a hybrid cluster: asks how often each group was restored, and whether clients were changed.
 pub(crate) const LIVES: u64 = u64::MAX - 1_006;
+
+/// The number of the request for the group's time as the node knows it, in milliseconds. Timestamps such as the end of a lease are in that time.
+pub const TIME: u64 = u64::MAX - 1_007;
 
 /// The number of the request for the health of all groups of a cluster. A node answers it under the number of any group.
 pub(crate) const CENSUS: u64 = u64::MAX - 1_050;
@@ -102,6 +105,7 @@ pub(crate) enum Question {
     Degraded,
     Removed,
     Census,
+    Time,
     Transfer(Transfer),
     /// A part of a backup.
     Backup,
@@ -122,6 +126,7 @@ impl Question {
             DEGRADED => Self::Degraded,
             REMOVED => Self::Removed,
             CENSUS => Self::Census,
+            TIME => Self::Time,
             _ if part_asked(number).is_some() => Self::Backup,
             _ if export_asked(number).is_some() => Self::Export,
             ..EXPORT => Self::Status,

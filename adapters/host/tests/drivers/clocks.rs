@@ -1,4 +1,4 @@
-//! A node names the clock that keeps its group from working: in its log and to `quorate status`.
+//! A node says that its wall clock differs from the group's time: in its log and to `quorate status`.
 
 use crate::leases::{acquire, first_of};
 use quorate::hlc::Stamp;
@@ -49,51 +49,47 @@ fn status(node: &mut Node<Table>, now: Now, number: u64) -> ReplyBody<Response, 
     node.ask(number, Ask::Status).clone()
 }
 
-#[test]
-fn a_node_that_refuses_a_leaders_entries_names_its_clock_and_the_difference() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut node = open(folder.path(), 3);
-    assert!(
-        matches!(status(&mut node, at(0), diagnostics::NUMBER), ReplyBody::Status(_)),
-        "no trouble yet"
-    );
-
-    receive(&mut node, 1, 1, 3_600_000, 0);
-    let ReplyBody::Busy(trouble) = status(&mut node, at(1), diagnostics::NUMBER) else {
-        panic!("it has trouble")
-    };
-    assert!(trouble.contains("clock of node 3 is 3600 s ahead"), "{trouble}");
-    assert!(
-        matches!(status(&mut node, at(1), 1), ReplyBody::Status(_)),
-        "older clients ask for the status"
-    );
-    assert_eq!(node.effects.warnings, [trouble], "and it is logged");
-
-    receive(&mut node, 2, 2, 3_599_000, 0);
-    assert_eq!(node.effects.warnings.len(), 1, "at most once a minute");
-    receive(&mut node, 62, 3, 3_540_000, 0);
-    assert_eq!(node.effects.warnings.len(), 2, "{:?}", node.effects.warnings);
-
-    receive(&mut node, 63, 4, 10, 1);
-    assert!(
-        matches!(status(&mut node, at(63), diagnostics::NUMBER), ReplyBody::Status(_)),
-        "the group commits"
-    );
+/// What the node says under this number after a turn at this time, if it has anything to say.
+fn said(node: &mut Node<Table>, now: Now, number: u64) -> Option<String> {
+    status(node, now, 1);
+    match status(node, now, number) {
+        ReplyBody::Busy(text) => Some(text),
+        _ => None,
+    }
 }
 
 #[test]
-fn a_node_whose_clock_is_behind_the_groups_time_says_so() {
+fn a_node_whose_clock_stays_behind_the_groups_time_says_so_once_a_minute() {
     let folder = tempfile::tempdir().unwrap();
     let mut node = open(folder.path(), 3);
     receive(&mut node, 1, 1, 5_000, 1); // Committed entries are accepted whatever their timestamp.
-    let ReplyBody::Busy(trouble) = status(&mut node, at(1), diagnostics::NUMBER) else {
-        panic!("it has trouble")
-    };
-    assert!(trouble.contains("clock of this node is 5000 ms behind"), "{trouble}");
+    assert_eq!(said(&mut node, at(1), diagnostics::NUMBER), None, "it has not lasted yet");
+    let trouble = said(&mut node, at(4), diagnostics::NUMBER).expect("it has trouble");
+    assert!(trouble.contains("ms behind the group's time; correct it"), "{trouble}");
+    assert_eq!(node.effects.warnings, [trouble], "and it is logged");
     assert!(
-        matches!(status(&mut node, at(7), diagnostics::NUMBER), ReplyBody::Status(_)),
-        "it has caught up"
+        matches!(status(&mut node, at(4), 1), ReplyBody::Status(_)),
+        "older clients ask for the status"
     );
+    for (second, lines) in [(30, 1), (65, 2)] {
+        status(&mut node, at(second), 1);
+        assert_eq!(node.effects.warnings.len(), lines, "{:?}", node.effects.warnings);
+    }
+}
+
+#[test]
+fn a_follower_that_has_heard_only_old_entries_does_not_blame_its_clock() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut node = open(folder.path(), 3);
+    let hour_later = |second: u64| Now { wall: at(3_600 + second).wall, ..at(second) };
+    let term = Term::new(1);
+    let commit = Index::new(1);
+    let message =
+        Message::Append { term, prev: EntryId::ZERO, entries: term, count: 1, commit, round: 1 };
+    node.now = hour_later(1);
+    node.settle(append(message, 0));
+    assert_eq!(said(&mut node, hour_later(4), diagnostics::NUMBER), None);
+    assert!(node.effects.warnings.is_empty(), "{:?}", node.effects.warnings);
 }
 
 #[test]
@@ -113,10 +109,7 @@ fn a_follower_whose_clock_is_ahead_of_the_leaders_new_timestamps_says_so() {
     assert!(receive(1, 1, 0, 3_600).is_empty(), "it may have waited in this node's queue");
     assert!(receive(9, 2, 2, 3_600).is_empty(), "it was committed, and may be old");
     let lines = receive(10, 3, 2, 3_600);
-    assert!(
-        lines[0].contains("is 3600 s ahead of the timestamps of node 3, which leads"),
-        "{lines:?}"
-    );
+    assert!(lines[0].contains("s ahead of the group's time"), "{lines:?}");
     assert!(receive(80, 4, 3, 0).is_empty(), "it was corrected");
 }
 
@@ -133,10 +126,14 @@ fn a_leader_says_so_while_its_timestamps_do_not_follow_a_clock_that_was_set_forw
         "all is well"
     );
 
-    let hour_ahead = Now { wall: at(3_605).wall, ..at(5) };
-    let ReplyBody::Busy(trouble) = status(&mut node, hour_ahead, diagnostics::NUMBER) else {
-        panic!("it has trouble")
-    };
+    let hour_ahead = |second: u64| Now { wall: at(3_600 + second).wall, ..at(second) };
+    assert_eq!(said(&mut node, hour_ahead(5), diagnostics::NUMBER), None, "it has not lasted yet");
+    let trouble = said(&mut node, hour_ahead(8), diagnostics::NUMBER).expect("it has trouble");
     assert!(trouble.contains("is 3599 s ahead of the group's time"), "{trouble}");
     assert_eq!(node.effects.warnings, [trouble]);
+
+    let time = said(&mut node, hour_ahead(8), diagnostics::TIME).expect("it tells the time");
+    assert!(time.parse::<u64>().unwrap().abs_diff(TODAY / 1_000 + 8_000) <= 250, "{time}");
+    status(&mut node, hour_ahead(80), 1);
+    assert_eq!(node.effects.warnings.len(), 1, "it may be no fault, so it is said once");
 }

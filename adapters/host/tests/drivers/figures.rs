@@ -85,10 +85,10 @@ fn a_follower_says_how_far_its_clock_differs_from_the_groups_time() {
     };
     let [ahead, behind] = clocks([0, 0]);
     assert!(ahead <= 20 && behind == 0, "{ahead} {behind}");
-    let [ahead, behind] = clocks([0, 300_000]);
-    assert!((300..=320).contains(&ahead) && behind == 0, "{ahead} {behind}");
-    let [ahead, behind] = clocks([400_000, 0]);
-    assert!(ahead == 0 && (380..=400).contains(&behind), "{ahead} {behind}");
+    let [ahead, behind] = clocks([0, 3_000_000]);
+    assert!((2_700..=3_020).contains(&ahead) && behind == 0, "{ahead} {behind}");
+    let [ahead, behind] = clocks([3_000_000, 0]);
+    assert!(ahead <= 20 && behind <= 250, "the leader's clock moves no time: {ahead} {behind}");
 }
 
 #[test]

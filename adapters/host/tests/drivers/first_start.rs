@@ -7,8 +7,9 @@ use quorate::Position;
 use quorate::id::Index;
 use quorate::time::{Instant, Now, Wall};
 use quorate_host::app::{App, Replicated};
+use quorate_host::disk::folder::StateLimits;
 use quorate_host::service::data::Beside;
-use quorate_host::storage::backup::{Backup, begin_now, restore};
+use quorate_host::storage::backup::{Backup, Error, begin_now, restore, restore_above};
 use quorate_host::storage::store;
 use serde::{Deserialize, Serialize, Serializer};
 use std::cell::RefCell;
@@ -74,4 +75,27 @@ fn no_other_start_opens_the_folder_between_the_check_and_the_new_snapshot() {
     assert!(refusals.iter().all(is_locked), "{refusals:?}");
     let (replica, _) = store::open(&config, state(), at(2)).unwrap();
     assert_eq!(replica.raft().log().last().index.number(), at(2).wall.unwrap().as_micros());
+}
+
+#[test]
+fn a_clock_behind_the_tokens_asks_for_a_floor_and_then_no_date_counts() {
+    let folder = tempfile::tempdir().unwrap();
+    let lost = first_of(1, &folder.path().join("lost"));
+    let (mut lost, _) = store::open(&lost, state(), at(0)).unwrap();
+    let reached = at(3_600).wall.unwrap().as_micros();
+    lost.begin_group(Index::new(reached), |_| Ok::<_, ()>(())).unwrap();
+    let backup = Backup::of(&lost, (1, 1)).unwrap();
+    let config = first_of(1, folder.path());
+    let asked = restore(&config, &backup, state(), at(1)).unwrap_err();
+    assert!(matches!(asked, Error::Clock) && asked.to_string().contains("--tokens-above"));
+
+    let floor = 2 * reached;
+    restore_above(&config, StateLimits::default(), &backup, state(), floor).unwrap();
+    let first_at = |now| {
+        begin_now(&config, state(), now).unwrap();
+        store::open(&config, state(), now).unwrap().0.raft().log().last().index.number()
+    };
+    let first = first_at(at(2));
+    assert!(first > floor);
+    assert_eq!(first_at(at(2_000_000_000)), first);
 }

@@ -2,7 +2,7 @@
 
 use crate::leases::{acquire, filling, has_compacted, list};
 use quorate::lease::{Response, Table};
-use quorate::time::{Instant, Now, Span, Wall};
+use quorate::time::{Instant, Now, Wall};
 use quorate_host::disk::folder;
 use quorate_host::group::raft::driver::Event;
 use quorate_host::service::lease::{Answer, table};
@@ -52,16 +52,16 @@ fn acknowledged_commands_survive_a_restart() {
 
 // CockroachDB#7996, #23744: after a restart with a clock that was set back, timestamps were given out twice.
 #[test]
-fn a_start_with_a_clock_far_behind_the_log_is_refused_and_loses_nothing() {
+fn a_start_with_a_clock_far_behind_the_log_serves_and_loses_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let mut node = open(folder.path(), TODAY + HOUR).unwrap();
     acquire(&mut node, "a");
     drop(node);
-    let refused = open(folder.path(), TODAY).err().expect("the clock is an hour behind");
-    assert!(matches!(refused, OpenError::Clock { behind } if behind >= Span::secs(3_599)));
-    assert_eq!(refused.to_string().lines().count(), 1);
+    let mut node = open(folder.path(), TODAY).unwrap();
+    assert!(matches!(acquire(&mut node, "b"), ReplyBody::Done(Response::Granted { .. })));
+    drop(node);
     let mut node = open(folder.path(), TODAY + HOUR + 1_000_000).unwrap();
-    assert_eq!(scopes(&mut node), ["a"]);
+    assert_eq!(scopes(&mut node), ["a", "b"]);
 }
 
 #[test]

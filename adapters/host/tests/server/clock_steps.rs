@@ -2,6 +2,7 @@
 
 use quorate::lease::custody;
 use quorate::time::Wall;
+use quorate_host::service::rules::Policy;
 use quorate_kit::Kind;
 use quorate_kit::Kind::{Cluster, Hybrid, Raft};
 use quorate_kit::simulated::peers::{acquire, open_and};
@@ -30,7 +31,12 @@ pub(crate) fn start_all(world: &mut World, booted_at: u64, computers: &[Computer
 
 /// A group that has granted the lease 7 for an hour. Its clocks can be set back by a minute.
 fn with_lease(kind: Kind) -> World {
+    with_lease_under(kind, Policy::default())
+}
+
+fn with_lease_under(kind: Kind, rules: Policy) -> World {
     let mut world = World::new(kind);
+    world.rules = rules;
     world.set_forward = MINUTE;
     let count = world.plan.founders;
     start_all(&mut world, 0, &Vec::from_iter((1..=count).map(Computer::new)));
@@ -55,15 +61,14 @@ fn is_held(world: &mut World) -> bool {
 }
 
 #[test]
-fn an_outage_counts_unless_the_nodes_have_rebooted_and_a_step_never_does() {
+fn neither_an_outage_of_all_nodes_nor_a_step_in_it_counts() {
     for kind in [Raft, Cluster, Hybrid] {
-        let is_raft = kind != Hybrid;
-        for (outage, step, reboots, lasts) in [
-            (TWO_HOURS, 0, false, false),
-            (0, TWO_HOURS, false, true),
-            (TWO_HOURS, TWO_HOURS, false, is_raft),
-            (TWO_HOURS, 0, true, true),
-            (0, TWO_HOURS, true, true),
+        for (outage, step, reboots) in [
+            (TWO_HOURS, 0, false),
+            (0, TWO_HOURS, false),
+            (TWO_HOURS, TWO_HOURS, false),
+            (TWO_HOURS, 0, true),
+            (0, TWO_HOURS, true),
         ] {
             let mut world = with_lease(kind);
             let computers = crash_all(&mut world);
@@ -75,7 +80,9 @@ fn an_outage_counts_unless_the_nodes_have_rebooted_and_a_step_never_does() {
             world.settle();
             crash_all(&mut world);
             start_all(&mut world, booted_at, &computers);
-            assert_eq!(is_held(&mut world), lasts, "{kind:?} {outage} {step} {reboots}");
+            assert!(is_held(&mut world), "{kind:?} {outage} {step} {reboots}");
+            world.jump(61 * MINUTE);
+            assert!(!is_held(&mut world), "{kind:?} {outage} {step} {reboots}");
         }
     }
 }
@@ -117,9 +124,9 @@ fn a_step_back_before_an_outage_does_not_hide_a_step_forward_in_it() {
 }
 
 #[test]
-fn hybrid_nodes_remember_a_step_whichever_write_of_their_next_start_fails() {
+fn hybrid_nodes_with_low_rules_remember_a_step_whichever_write_of_their_next_start_fails() {
     for file in ["/clock", "/held-back/"] {
-        let mut world = with_lease(Hybrid);
+        let mut world = with_lease_under(Hybrid, Policy::Keep);
         let computers = crash_all(&mut world);
         world.set_forward += TWO_HOURS;
         start_all(&mut world, 0, &computers);

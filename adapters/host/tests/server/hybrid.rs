@@ -1,9 +1,10 @@
-//! What a hybrid node writes beside its logs: how far the group's time is held back, and changes without a quorum.
+//! What a hybrid node writes beside its logs: below rules 8 how far the group's time is held back, and changes without a quorum.
 
 use quorate::id::ClientId;
 use quorate::lease::{Name, custody};
 use quorate::{data, replica};
 use quorate_host::service::either::Extended;
+use quorate_host::service::rules::Policy;
 use quorate_host::wire::degraded::accepting;
 use quorate_host::wire::frame::Kind;
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request};
@@ -14,8 +15,10 @@ use quorate_kit::simulated::{End, GROUP, World};
 const TWO_HOURS: u64 = 7_200_000;
 
 /// A group that has granted the lease 7 for an hour.
-fn with_lease() -> World {
-    let mut world = World::running(Hybrid);
+fn with_lease(rules: Policy) -> World {
+    let mut world = World::new(Hybrid);
+    world.rules = rules;
+    let mut world = world.founded();
     let client = world.client(world.leader());
     client.put(&open_and(GROUP, 7, custody::Command::Lease(acquire(7))).concat());
     world.pass(100);
@@ -25,17 +28,30 @@ fn with_lease() -> World {
 
 #[test]
 fn a_lease_outlasts_clocks_that_are_set_forward_and_a_restart_of_all_nodes() {
-    let mut world = with_lease();
-    world.set_forward = TWO_HOURS;
-    world.pass(1_000);
-    world.restart_each(1..=4);
+    for rules in [Policy::default(), Policy::Keep] {
+        let mut world = with_lease(rules);
+        world.set_forward = TWO_HOURS;
+        world.pass(1_000);
+        world.restart_each(1..=4);
+        world.pass(5_000);
+        assert!(world.has_lease(GROUP, 7), "{rules:?}");
+    }
+}
+
+#[test]
+fn a_node_with_the_newest_rules_writes_nothing_about_the_time_and_reports_its_clock() {
+    let mut world = with_lease(Policy::default());
     world.pass(5_000);
-    assert!(world.has_lease(GROUP, 7));
+    world[1].holds = |it| it.contains("/held-back/");
+    world[1].clock_ahead = TWO_HOURS;
+    world.pass(4_000);
+    assert!(world[1].held.is_empty());
+    assert_eq!([1, 2].map(|id| world[id].said("ahead of the group's time")), [1, 0]);
 }
 
 #[test]
 fn a_node_answers_nobody_until_it_has_written_that_the_time_is_held_back_by_25_ms_more() {
-    let mut world = with_lease();
+    let mut world = with_lease(Policy::Keep);
     let client = world.client(1);
     for (more, is_written) in [(TWO_HOURS, true), (24, false), (1, true)] {
         world[1].holds = |it| it.contains("/held-back/");
@@ -51,7 +67,7 @@ fn a_node_answers_nobody_until_it_has_written_that_the_time_is_held_back_by_25_m
 
 #[test]
 fn a_node_stops_if_it_cannot_write_that_the_time_is_held_back() {
-    let mut world = with_lease();
+    let mut world = with_lease(Policy::Keep);
     let client = world.client(1);
     world[1].computer.state().fails = Some("/held-back/");
     world.set_forward = TWO_HOURS;

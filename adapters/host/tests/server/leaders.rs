@@ -39,9 +39,8 @@ fn a_wrong_clock_is_named_by_idle_nodes_and_its_node_gets_no_leader() {
         assert_eq!(world[id].said(&line), 1, "{:?}", world[id].log);
         assert!(world.ask_node(id, NUMBER).unwrap().contains("ahead of this node's clock"));
     }
-    for question in [NUMBER, READY] {
-        assert!(world.ask_node(wrong, question).unwrap().starts_with("the clock of this node is"));
-    }
+    assert!(world.ask_node(wrong, NUMBER).unwrap().starts_with("the clock of this node is"));
+    assert!(!world.ask_node(wrong, READY).unwrap().contains("clock"), "it takes writes");
     assert!(world.figure_of(wrong, "clock_ahead_ms") > 3_599_000);
     world.create(1, 6);
     assert!(world.leads(wrong) == 0 && (1..=6).all(|it| world.acquire_in(it, 7).is_some()));

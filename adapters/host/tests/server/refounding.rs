@@ -251,15 +251,12 @@ fn a_founder_acknowledges_nothing_that_it_alone_has() {
 
 /// Its tokens would be above those of a later restore.
 #[test]
-fn a_founder_whose_clock_differs_from_all_that_run_is_refused() {
+fn a_founder_whose_clock_differs_from_all_that_run_takes_no_position_from_it() {
     let (mut world, all, _) = lost();
     world[all[0]].clock_ahead = 7_200_000;
     world.pass(3_000);
-    let outcome = run(&mut world, None, &all[1..]).map(|it| it.at);
-    assert!(outcome.as_ref().is_err_and(|it| it.contains("clock")), "{outcome:?}");
-    world[all[0]].clock_ahead = 0;
-    world.pass(3_000);
-    run(&mut world, None, &all[1..]).unwrap();
+    let at = run(&mut world, None, &all[1..]).unwrap().at;
+    assert!((1 << 47..world.now().wall.unwrap().as_micros()).contains(&at.number()), "{at}");
     assert_eq!(grant(&mut world, 8), None);
 }
 

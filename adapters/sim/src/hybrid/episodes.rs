@@ -14,7 +14,6 @@ use quorate::replica::{Body, Entry, Header};
 use std::rc::Rc;
 
 /// A liar claims to lead a new group, and appends more entries than a log holds, with timestamps of 1970. A critical command follows.
-/// No liar has claimed doubt about the time yet, so G7 judges that command.
 pub(super) fn usurp(group: &mut HybridGroup) -> Verdict {
     let Some(liar) = group.liars.iter().next() else { return Ok(()) };
     let term = Term::new(1);

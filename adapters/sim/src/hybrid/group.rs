@@ -55,7 +55,7 @@ pub(super) struct HybridGroup {
     /// How many bytes the state of the log may have.
     pub(super) largest_state: usize,
     pub(super) rules: RulesNumber,
-    /// How far all civil clocks were set forward, in microseconds.
+    /// How far all wall clocks were set forward, in microseconds.
     pub(super) set_forward: u64,
     /// The payloads, view-change messages and states of the council. Its hosts would check their digests.
     pub(super) payloads: SortedMap<Digest, Vec<Request>>,
@@ -131,12 +131,23 @@ impl HybridGroup {
         self.all[at].clocks.show(self.world.now)
     }
 
-    /// Sets one civil clock to another time near the true one. A stopped member that holds the time back cannot notice that, and
-    /// then counts among the faulty ones. So it happens only to the first member, and only if nobody lies.
+    /// Whether the group began below rules 8. A member then takes the time from its wall clock when it starts.
+    pub(super) fn believes_wall_clocks(&self) -> bool {
+        self.rules.number() < 8
+    }
+
+    /// Sets one wall clock to another time: from rules 8 on, sometimes up to a day from the true one. Below, a stopped member that holds
+    /// the time back cannot notice a step, and then counts among the faulty ones. So it happens only to the first member, and only if nobody lies.
     pub(super) fn adjust_clock(&mut self, at: usize) {
-        let ahead = (self.set_forward + self.world.rng.below(100_000)) as i64 - 50_000;
+        let believes = self.believes_wall_clocks();
+        let most = if believes {
+            50_000
+        } else {
+            self.world.rng.pick([50_000, 50_000, 5_000_000, 86_400_000_000])
+        };
+        let ahead = (self.set_forward + self.world.rng.below(2 * most)) as i64 - most as i64;
         let member = &mut self.all[at];
-        let is_misled = member.process.is_none() && member.disk.held_back > Span::ZERO;
+        let is_misled = believes && member.process.is_none() && member.disk.held_back > Span::ZERO;
         if is_misled && (at > 0 || !self.liars.is_empty()) {
             return;
         }
@@ -145,8 +156,8 @@ impl HybridGroup {
         self.world.log(|| format!("the clock of n{slot} is set by {by} microseconds"));
     }
 
-    /// Sets all civil clocks forward by five seconds or an hour, unless more members would take that for the time than may be faulty: those that
-    /// are down, or have appended nothing since they started.
+    /// Sets all wall clocks forward by five seconds or an hour. Below rules 8, members that are down would take that for the time. So it
+    /// happens there only if these and the liars are no more than may be faulty.
     pub(super) fn set_clocks_forward(&mut self) {
         let by = self.world.rng.pick([5_000_000, 3_600_000_000]);
         self.set_all_forward(by);
@@ -155,13 +166,14 @@ impl HybridGroup {
             let process = self.all[at].process.as_ref().filter(|_| is_correct);
             process.is_some_and(|it| it.group.replica().held_back(self.time_of(at)) > Span::ZERO)
         };
-        if self.members.iter().filter(|it| !notices(it)).count() >= self.weak() {
+        let misled = self.members.iter().filter(|it| !notices(it)).count();
+        if self.believes_wall_clocks() && misled >= self.weak() {
             self.set_all_forward(0);
         }
         self.world.log(|| "the clocks may have been set forward".to_owned());
     }
 
-    /// Sets all civil clocks this far ahead of the true time. Each keeps its own error.
+    /// Sets all wall clocks this far ahead of the true time. Each keeps its own error.
     fn set_all_forward(&mut self, by: u64) {
         let step = by as i64 - std::mem::replace(&mut self.set_forward, by) as i64;
         self.all.iter_mut().for_each(|it| it.clocks.ahead += step);
@@ -170,6 +182,7 @@ impl HybridGroup {
     /// Starts a member from its disk.
     pub(super) fn start(&mut self, at: usize) -> Verdict {
         let now = self.time_of(at);
+        let believes_wall_clock = self.believes_wall_clocks();
         let member = &mut self.all[at];
         let Some(founding) = member.disk.founding else { return Ok(()) };
         if member.process.is_some() || member.is_dead {
@@ -179,7 +192,9 @@ impl HybridGroup {
         let (disk, largest) = (&member.disk, (self.largest_state, self.rules));
         let mut process =
             Process::start(member.slot, founding, member.boot, disk, &self.states, largest);
-        process.group = process.group.with_time_held_back(now, disk.held_back);
+        if believes_wall_clock {
+            process.group = process.group.with_time_held_back(now, disk.held_back);
+        }
         member.process = Some(process);
         let slot = member.slot;
         self.world.log(|| format!("n{slot} starts"));

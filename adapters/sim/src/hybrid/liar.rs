@@ -11,6 +11,7 @@ use crate::overheard::Overheard;
 use crate::swarm::oracle::Verdict;
 use crate::world::Clocks;
 use quorate::__private::sandbox;
+use quorate::__private::sandbox::false_time;
 use quorate::council;
 use quorate::group::Report;
 use quorate::hlc::Stamp;
@@ -119,6 +120,12 @@ impl HybridGroup {
                     segment.term = segment.term.next().unwrap_or(segment.term);
                 }
                 entries.iter_mut().for_each(|it| it.body = Body::Barrier);
+            }
+            Packet::Raft(
+                Header { message: Message::Conflict { term: Term::ZERO, round, .. }, .. },
+                _,
+            ) => {
+                *round = false_time(*round, &mut |it| self.world.rng.below(it));
             }
             Packet::Raft(_, entries) => entries.iter_mut().for_each(|it| it.body = Body::Barrier),
             Packet::State(bytes) => bytes.reverse(),
@@ -234,10 +241,20 @@ impl HybridGroup {
                 let (entries, round) = (of, 0);
                 Message::Append { term: council, prev, entries, count: 1, commit, round }
             }
+            6 => {
+                let time = Clocks::civil(self.world.now + self.set_forward);
+                let round = false_time(time, &mut |it| self.world.rng.below(it));
+                Message::Conflict {
+                    term: Term::ZERO,
+                    rejected: Index::new(round),
+                    hint: last,
+                    round,
+                }
+            }
             _ => Message::Append { term, prev, entries: of, count, commit, round: 0 },
         };
         let count = if let Message::Append { count, .. } = message { count } else { 0 };
-        // Some stamps are centuries ahead, and some a little ahead of the civil clocks.
+        // Some stamps are centuries ahead, and some a little ahead of the wall clocks.
         let stamp = match self.world.rng.below(8) {
             0 => before.after(Span::millis(1 << 36)),
             1..4 => Stamp::at_millis(

@@ -69,7 +69,7 @@ pub(super) enum Task {
 /// What is durable.
 #[derive(Clone, Default, Debug)]
 pub(super) struct Disk {
-    /// How far the group's time was behind the civil clock.
+    /// How far the group's time was behind the wall clock. Only a group that began below rules 8 uses it.
     pub(super) held_back: quorate::time::Span,
     pub(super) replica: ReplicaDisk<u64>,
     pub(super) council: Vec<pbft::Write>,

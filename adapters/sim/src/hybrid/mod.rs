@@ -121,9 +121,10 @@ fn inject_faults(group: &mut HybridGroup) -> Verdict {
     let rates: Vec<u64> =
         (0..8).map(|_| group.world.rng.below(3) * group.world.rng.below(12)).collect();
     let critical = 1 + group.world.rng.below(20);
-    // A node that joins after the clocks were set forward knows only civil time.
     let (sets_clocks, inflates) = (group.world.rng.below(4) == 0, group.world.rng.below(4) == 0);
-    let changes = group.world.rng.below(2) * group.world.rng.below(5) * u64::from(!sets_clocks);
+    // Below rules 8, a node that joins after the clocks were set forward believes its wall clock.
+    let may_change = !(sets_clocks && group.believes_wall_clocks());
+    let changes = group.world.rng.below(2) * group.world.rng.below(5) * u64::from(may_change);
     group.lies.is_silent = group.world.rng.below(3) == 0;
     group.lies.are_constant = group.world.rng.below(4) == 0;
     group.lies.withhold = group.world.rng.below(5) == 0;

@@ -5,12 +5,12 @@
 //! | G0 | no correct member stops |
 //! | G1 | each epoch has one opening, and each continues the log of the one before |
 //! | G2 | without liars, all members commit the same entries, and every later opening contains them |
-//! | G3 | a member that has reported for an epoch does not speak in it again |
+//! | G3 | a member that has reported for an epoch does not speak in it again, except about the time |
 //! | G4 | after the faults, all correct members reach the same state, and critical commands are answered |
 //! | G5 | each critical command takes effect once, with the same response at all correct members; PBFT orders only what clients have sent |
 //! | G6 | a read shows all commands that were answered before it began; no leader serves one that began after the next epoch was decided |
-//! | G7 | the timestamp of a critical command is not before its client sent it, by the slowest clock, unless a liar has claimed doubt about the time |
-//! | G8 | no two clients hold the lease at once, each counting from when it sent its critical command |
+//! | G7 | the timestamp of a critical command is not before the lowest time of a correct member since its client sent it. Below rules 8, a liar that claims doubt about the time ends this |
+//! | G8 | no two clients hold the lease at once, each counting from when it sent its critical command. From rules 8 on, that needs no right wall clock |
 //! | G9 | a member stores a state once |
 //! | G10 | all signed reads of one epoch see the same state: that of the replicas when they have applied its opening |
 //! | G11 | correct members begin to lead a term at most once, and the first term of an epoch only if its opening appoints no other |
@@ -18,11 +18,12 @@
 use super::ledger::{CRITICAL, LEASE, Ledger};
 use super::member::{Machine, Member, Packet, Rules};
 use crate::swarm::oracle::{Verdict, Violation, ensure};
-use crate::world::Clocks;
 use quorate::group::{Mode, Opening};
 use quorate::id::{ClientId, EntryId, Index, Members, Slot, Term};
 use quorate::lease::holder;
+use quorate::raft::Message;
 use quorate::replica::Entry;
+use quorate::time::Now;
 use quorate_host::sorted::SortedMap;
 
 /// When a read began: how many commands were answered, and the newest epoch that was decided.
@@ -32,16 +33,23 @@ pub(super) struct Moment {
     epoch: u32,
 }
 
-/// How far a member's civil clock is behind at most, in microseconds.
-const SLOWEST: u64 = 50_000;
+/// The group's time as a correct member has shown it.
+#[derive(Clone, Copy, Debug)]
+struct Shown {
+    /// The simulated time, in microseconds.
+    at: u64,
+    millis: u64,
+}
 
 type Entries = SortedMap<Index, (EntryId, Entry<u64>)>;
 
 #[derive(Debug)]
 pub(super) struct Oracle {
     has_liars: bool,
-    /// Whether a liar has claimed that its time is in doubt. The group's time may then fall behind the wall clocks (C24).
+    /// Whether a liar has claimed that its time is in doubt. Below rules 8, the group's time may then stand still.
     pub(super) has_false_doubt: bool,
+    /// Each time that no correct member has fallen back to since. So both fields rise.
+    lowest: Vec<Shown>,
     openings: SortedMap<u32, Opening<u64>>,
     /// The members by generation of the council.
     members: SortedMap<u32, Members>,
@@ -95,6 +103,7 @@ impl Oracle {
         Self {
             has_liars,
             has_false_doubt: false,
+            lowest: Vec::new(),
             openings: SortedMap::new(),
             members: SortedMap::new(),
             certified: SortedMap::new(),
@@ -199,13 +208,21 @@ impl Oracle {
                     what: format!("n{slot} applies {command}, which no client has sent"),
                 });
             };
-            let early =
-                ((Clocks::civil(*sent) - SLOWEST) / 1_000).saturating_sub(applied.stamp.millis());
+            let lowest = self.lowest.get(self.lowest.partition_point(|it| it.at < *sent));
+            let early = lowest.map_or(0, |it| it.millis).saturating_sub(applied.stamp.millis());
             ensure(early == 0 || self.has_false_doubt, "G7", || {
                 format!("n{slot} applies {command} with a timestamp that is {early} ms too early")
             })?;
         }
         Ok(())
+    }
+
+    /// A correct member has taken a step at this simulated time.
+    pub(super) fn shows_time(&mut self, at: u64, group: &Machine, now: Now) {
+        let wall = now.wall.unwrap_or_default().as_micros();
+        let millis = (wall - group.replica().held_back(now).as_micros()) / 1_000;
+        self.lowest.truncate(self.lowest.partition_point(|it| it.millis < millis));
+        self.lowest.push(Shown { at, millis });
     }
 
     /// A correct member would sign a read of this state.
@@ -254,7 +271,8 @@ impl Oracle {
     pub(super) fn sends(&self, member: &Member, packet: &Packet) -> Verdict {
         let Packet::Raft(header, _) = packet else { return Ok(()) };
         let epoch = header.message.term().epoch();
-        ensure(member.reported.is_none_or(|reported| epoch > reported), "G3", || {
+        let is_word = matches!(header.message, Message::Conflict { term: Term::ZERO, .. });
+        ensure(is_word || member.reported.is_none_or(|reported| epoch > reported), "G3", || {
             format!("n{} sends {header:?} after its report", member.slot)
         })
     }

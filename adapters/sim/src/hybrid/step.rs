@@ -213,7 +213,12 @@ impl HybridGroup {
         }
         let effects = self.encode(at, &out.outputs, asked)?;
         if is_correct {
-            self.oracle.stepped(&self.all[at])?;
+            let member = &self.all[at];
+            if let Some(process) = &member.process {
+                let now = member.clocks.show(self.world.now);
+                self.oracle.shows_time(self.world.now, &process.group, now);
+            }
+            self.oracle.stepped(member)?;
         }
         self.perform(at, effects)?;
         Ok(result)

@@ -107,7 +107,8 @@ impl HybridGroup {
             claim = mutated(&claim, other.as_ref().unwrap_or(&claim), &mut self.world.rng)?;
         }
         self.marks.hit(Mark::Lied);
-        self.oracle.has_false_doubt |= matches!(&claim, Claim::Decree(_, Decree::AnnotatedReport { notes, .. } | Decree::ReportForRequests { notes, .. }) if notes.is_in_doubt);
+        self.oracle.has_false_doubt |= self.believes_wall_clocks()
+            && matches!(&claim, Claim::Decree(_, Decree::AnnotatedReport { notes, .. } | Decree::ReportForRequests { notes, .. }) if notes.is_in_doubt);
         let lie = match claim {
             Claim::ViewChange(it) => Packet::ViewChange(it),
             Claim::NewView(view, changes) => Packet::NewView(view, changes),

@@ -97,8 +97,6 @@ pub(super) struct Deployment {
     pub(super) is_exact: bool,
     /// How far all civil clocks were set forward, in microseconds.
     pub(super) forward: i64,
-    /// Whether a step of the wall clocks can end leases: the nodes have databases, or a backup is older than such a step.
-    pub(super) follows_wall_clocks: bool,
     /// Why the leases of normal commands may overlap at present.
     pub(super) lease_exception: Option<Exception>,
     /// The place of the node whose disk goes on hanging when the faults end.
@@ -145,7 +143,6 @@ impl Deployment {
             programs: Programs::default(),
             is_exact: false,
             forward: 0,
-            follows_wall_clocks: false,
             lease_exception: None,
             hung_for_good: None,
             marks: Marks::default(),

@@ -1,7 +1,7 @@
-//! Where the oracles ask for less. Each such place names an [`Exception`], or ends under the family that covers it.
+//! Where the oracles ask for less. Each such place names an [`Exception`].
 
 use super::deployment::Deployment;
-use quorate::__private::sandbox::{Exception, Family};
+use quorate::__private::sandbox::Exception;
 
 impl Deployment {
     /// Why normal commands may be lost or forged in this run.
@@ -20,9 +20,9 @@ impl Deployment {
         self.has_liar().then_some(Exception::ByzantineLeader)
     }
 
-    /// Whether N1 holds for the leases of normal commands.
+    /// Whether N1 holds for the leases of normal commands. A database measures no time, so it promises no leases.
     pub(super) fn judges_normal_leases(&self) -> bool {
         let exception = self.history_exception().or(self.lease_exception);
-        exception.is_none() && (!self.follows_wall_clocks || self.has(Family::WallClocks))
+        exception.is_none() && self.databases.is_none()
     }
 }

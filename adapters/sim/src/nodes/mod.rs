@@ -212,7 +212,7 @@ pub fn run_with_database(seed: u64, with_log: bool) -> Report {
         [deployment.world.rng.below(8) as usize];
     (deployment.databases, deployment.opener) =
         (Some((database::Databases::default(), each)), database::open);
-    // A database takes no changes without a quorum, and its timestamps follow the civil clock.
-    (deployment.settings.merges, deployment.follows_wall_clocks) = (false, true);
+    // A database takes no changes without a quorum.
+    deployment.settings.merges = false;
     report(seed, deployment)
 }

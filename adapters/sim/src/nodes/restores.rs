@@ -8,9 +8,8 @@ use super::files::GROUP;
 use super::node::{Damage, Node};
 use super::state;
 use crate::swarm::oracle::{Verdict, Violation, ensure};
-use quorate::__private::sandbox::Family;
 use quorate_host::sorted::SortedSet;
-use quorate_host::storage::backup::{Backup, restore_on};
+use quorate_host::storage::backup::{Backup, Error, restore_above_on, restore_on};
 
 /// For how long nodes are started, and after how long one group must be left, in microseconds.
 const STARTS: u64 = 6_000_000;
@@ -92,16 +91,7 @@ impl Deployment {
                     self.start(at)?;
                 }
                 _ => {
-                    let outcome = self.restore_on(at, &backup);
-                    let blames_clock =
-                        |it: &Violation| it.what.contains("the clock of this machine");
-                    if self.has(Family::WallClocks) && outcome.as_ref().is_err_and(blames_clock) {
-                        // The operator follows the advice of the refusal.
-                        self.correct_wall_clocks();
-                        self.restore_on(at, &backup)?;
-                    } else {
-                        outcome?;
-                    }
+                    self.restore_on(at, &backup)?;
                     restored.push(at);
                 }
             }
@@ -124,7 +114,18 @@ impl Deployment {
         let node = &mut self.nodes[at];
         let now = node.now(self.world.now);
         let config = node.file.of_raft().expect("only Raft nodes are restored");
-        restore_on(&computer, config, backup, state::empty(), now).map_err(|error| Violation {
+        let outcome = match restore_on(&computer, config, backup, state::empty(), now) {
+            // The operator is asked for a floor. The backup is the newest state, so it has the highest token.
+            Err(Error::Clock) => restore_above_on(
+                &computer,
+                config,
+                backup,
+                state::empty(),
+                backup.last.index.number(),
+            ),
+            outcome => outcome,
+        };
+        outcome.map_err(|error| Violation {
             oracle: "N9",
             what: format!("{} is not restored: {error}", self_name(at)),
         })?;

@@ -211,8 +211,6 @@ impl Deployment {
     fn ended(&mut self, at: usize, why: String, may_fail: bool) -> Verdict {
         let name = self_name(at);
         self.world.log(|| format!("{name} ends: {why}"));
-        // The group must heal all the same.
-        let blames_clock = self.has(Family::WallClocks) && why.contains("the clock is");
         let node = &mut self.nodes[at];
         node.ended = Some(why.clone());
         ensure(!why.contains("panicked"), "N4", || format!("{name} ends: {why}"))?;
@@ -241,7 +239,7 @@ impl Deployment {
             });
         } else if node.is_leaving && self.turnover.is_none() {
             node.absent_until = self.world.now + self.settings.patience();
-        } else if node.damage.is_some() || node.is_misconfigured || node.lies || blames_clock {
+        } else if node.damage.is_some() || node.is_misconfigured || node.lies {
             self.marks.hit(Mark::Refused);
         } else {
             let what = format!("{name} ends although its data and its file are sound: {why}");
@@ -402,9 +400,6 @@ impl Deployment {
 
     /// Notes what the Raft member of a process has become.
     fn watch(&mut self, at: usize, process: &mut Process) {
-        // A backup may be from before a step of the clocks.
-        self.follows_wall_clocks |=
-            self.forward > 0 && self.nodes[at].damage == Some(Damage::Restored);
         let Some(raft) = process.event_loop.server.raft() else { return };
         if raft.leads() && self.nodes[at].damage == Some(Damage::Restored) {
             self.restores.leaders.insert(at);

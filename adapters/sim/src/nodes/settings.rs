@@ -138,11 +138,13 @@ impl Settings {
         // The proofs of the members grow with each change, and would clog a connection of 1 KiB.
         let sends_bulk =
             conditions.families.has(Family::SlowLinks) || conditions.families.has(Family::Changes);
+        // A leader repeats the chunks of a snapshot at a fixed rate, which clogs such a connection if the state is at its limit.
+        let least = if conditions.families.has(Family::Limits) { 8 << 10 } else { 0 };
         Self {
             conditions,
             election,
             request: if self.kind.is_signed() { REQUEST / ELECTION * election } else { election },
-            window: if sends_bulk { buffer } else { self.window },
+            window: if sends_bulk { buffer } else { self.window.max(least) },
             stretch: (election + round_trip + ELECTION / 2) / ELECTION,
             rarity: rng.scaled(200, 10_000),
             ..self

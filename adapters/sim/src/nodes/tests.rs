@@ -65,9 +65,9 @@ fn a_step_of_the_clocks_while_all_nodes_are_down_ends_no_lease() {
 }
 
 #[test]
-fn an_outage_counts_if_the_uptime_confirms_it() {
+fn an_outage_does_not_count_although_no_computer_has_rebooted() {
     for &kind in Kind::REPLACEABLE {
-        assert!(is_free_after(kind, false, 3_700, 0).unwrap(), "{kind}");
+        assert!(!is_free_after(kind, false, 3_700, 0).unwrap(), "{kind}");
     }
 }
 

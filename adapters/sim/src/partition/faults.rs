@@ -127,7 +127,7 @@ impl Site {
     fn ask_for_changes(&mut self, at: usize, has_wrong_clocks: bool) -> Verdict {
         let is_alone = self.seats[at].last.is_degraded;
         for _ in 0..if is_alone { self.rng.pick([1, 2, 12]) } else { 1 } {
-            // A leader whose clock is hours ahead stops the group for that long. So a clock is so wrong only for one request.
+            // A clock is a day off only for one request, so that the group's time seldom follows it.
             if has_wrong_clocks && is_alone && self.rng.below(20) == 0 {
                 self.seats[at].ahead_once = Some(self.rng.pick([-DAY, DAY]));
             }

@@ -6,7 +6,7 @@
 //! | command | replaces |
 //! |---|---|
 //! | `Add` | nothing: the counter is the sum of the additions that count |
-//! | `Write` | the texts of the name. Of several that count, the one written last by its author's civil clock is the text |
+//! | `Write` | the texts of the name. Of several that count, the one with the latest date is the text |
 //! | `Insert`, `Remove` | the insertions of the element |
 //! | `Delete` | all additions, texts and insertions of the name |
 
@@ -21,7 +21,7 @@ use quorate_host::sorted::SortedMap;
 struct Change {
     dot: Dot,
     command: Command,
-    /// Its author's civil time, in milliseconds.
+    /// Its date, in milliseconds: the timestamp of its entry, or what a member without a quorum has given it.
     written_at: u64,
     /// Whether it was made with rules that keep an old meaning of counters and texts.
     is_old: bool,
@@ -101,7 +101,7 @@ pub(super) const fn name_of(command: &Command) -> Option<Name> {
 }
 
 impl Model {
-    /// Records a change, which its author has made at this civil time.
+    /// Records a change, which its author has made at this date.
     pub(super) fn add(&mut self, dot: Dot, made: &Made, written_at: u64) {
         let Some(name) = name_of(&made.command) else { return };
         let changes = self.0.entry(name).or_default();

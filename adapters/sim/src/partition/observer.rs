@@ -5,7 +5,7 @@ use super::oracle::{Shown, Taker};
 use super::site::{Last, Site};
 use super::traced::Made;
 use crate::swarm::hash::fold;
-use crate::swarm::oracle::{Verdict, Violation};
+use crate::swarm::oracle::{Verdict, Violation, ensure};
 use quorate::__private::sandbox::{Inside, Note, Route};
 use quorate::codec::decode_all;
 use quorate::crdt::{Actor, Delta};
@@ -164,9 +164,8 @@ impl Site {
                 Some(request) if made.at.is_aside() => {
                     self.count_taken(at, made);
                     self.oracle.accepts(at, self.now(), &made.command, applied.bytes)?;
-                    let wall = self.sandbox.hosts[at].clock.show(self.sandbox.now).wall;
-                    let time = wall.map_or(0, |it| it.as_millis());
-                    self.oracle.made(request, self.alone(at), made, time)?;
+                    self.check_date(at, made)?;
+                    self.oracle.made(request, self.alone(at), made, made.at.stamp.millis())?;
                 }
                 Some(request) => {
                     let is_raise =
@@ -182,6 +181,19 @@ impl Site {
             self.oracle.commits(committed);
         }
         Ok(())
+    }
+
+    /// A change without a quorum has the later of two times: its author's wall clock, and the group's time. The latter is at most
+    /// `max_offset` ahead of the fastest wall clock that any member has had.
+    fn check_date(&self, at: usize, made: &Made) -> Verdict {
+        let wall = self.sandbox.hosts[at].clock.show(self.sandbox.now).wall;
+        let least = wall.map_or(0, |it| it.as_millis());
+        let lead = self.most_ahead.abs_diff(self.seats[at].ahead).div_ceil(1_000);
+        let most = least + lead + quorate::hlc::Config::default().max_offset.as_millis();
+        let date = made.at.stamp.millis();
+        ensure(made.is_old || (least..=most).contains(&date), "P3", || {
+            format!("n{at} dates a change at {date} ms, not at {least} to {most}")
+        })
     }
 
     /// Counts the situations of a change without a quorum.

@@ -135,7 +135,7 @@ impl Oracle {
         }
     }
 
-    /// A request was applied, at this civil time in milliseconds.
+    /// A request was applied, at this date in milliseconds.
     pub(super) fn made(&mut self, request: Request, by: Taker, made: &Made, time: u64) -> Verdict {
         let earlier =
             self.applied.insert(request, Effect { by, response: made.response, dot: made.dot });

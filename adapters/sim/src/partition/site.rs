@@ -61,6 +61,8 @@ pub(super) struct Site {
     pub(super) rng: Choices,
     pub(super) sandbox: Sandbox<Mode>,
     pub(super) seats: Vec<Seat>,
+    /// The most microseconds by which any wall clock has been ahead.
+    pub(super) most_ahead: i64,
     pub(super) users: Users,
     pub(super) oracle: Oracle,
     pub(super) watch: Watch,
@@ -99,6 +101,7 @@ impl Site {
             sandbox,
             seats: (0..members).map(|_| Seat::default()).collect(),
             users: Users::default(),
+            most_ahead: 0,
             oracle: Oracle::new(settings),
             watch: Watch::default(),
             ambush: None,
@@ -167,6 +170,7 @@ impl Site {
 
     pub(super) fn set_clock(&mut self, at: usize, ahead: i64) {
         self.seats[at].ahead = ahead;
+        self.most_ahead = self.most_ahead.max(ahead);
         self.sandbox.hosts[at].clock.set(Setting::Ahead(ahead), self.sandbox.now);
     }
 

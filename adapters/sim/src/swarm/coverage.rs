@@ -111,7 +111,7 @@ situations! {
         Outsider = "a member stays half connected while the others recover",
         Lagging = "a member that lacks many entries reconnects under load",
         StampTooEarly = "a timestamp is too far ahead of a member's clock",
-        ClockRefused = "a proposal is refused because the leader's clock cannot make a timestamp",
+        ClockRefused = "a leader does not take its wall clock for the group's time",
         LateAttempt = "a client's request arrives much later, or never",
         ClientsApart = "some clients are cut off from the whole group",
         SessionEvicted = "a session is evicted",
@@ -210,7 +210,8 @@ impl Marks {
             Message::PreVote { .. } => Mark::PreVoteSent,
             Message::PreVoteReply { granted: false, .. } => Mark::PreVoteDenied,
             Message::VoteReply { granted: false, .. } => Mark::VoteDenied,
-            Message::Conflict { .. } => Mark::ConflictSent,
+            // One of term zero tells the time.
+            Message::Conflict { term, .. } if term.number() > 0 => Mark::ConflictSent,
             Message::Chunk { .. } => Mark::ChunkSent,
             Message::Received { .. } => Mark::ReceivedSent,
             Message::Campaign { .. } => Mark::TransferTold,
@@ -231,7 +232,6 @@ impl Marks {
             Refused::Changing => self.hit(Mark::ChangeTooEarly),
             Refused::Lagging { .. } => self.hit(Mark::LaggardRefused),
             Refused::Transferring => self.hit(Mark::TransferBusy),
-            Refused::Clock(_) => self.hit(Mark::ClockRefused),
             Refused::Unfit(_) => self.hit(Mark::Unfit),
             _ => {}
         }

@@ -15,9 +15,10 @@ use crate::member::hybrid::messages::Topic;
 use crate::member::log::decode_entries;
 use crate::member::requests::SignedDecree;
 use crate::pbft::Message;
-use crate::replica::{Body, Request};
+use crate::replica::{Body, Entry, Header, Request};
 use crate::rng::Rng;
-use crate::time::Span;
+use crate::steady::Word;
+use crate::time::{Span, Wall};
 use alloc::vec::Vec;
 
 /// Draws a number below a bound.
@@ -86,6 +87,22 @@ pub fn false_notes(notes: &mut Notes, below: Below<'_>) {
     notes.known = *[0, notes.known].get(place(below, 3)).unwrap_or(&u32::MAX);
 }
 
+/// A time in microseconds that is a little or far from the true one, in either direction.
+pub fn false_time(micros: u64, below: Below<'_>) -> u64 {
+    let by = *[400_000, 5_000_000, 86_400_000_000].get(place(below, 4)).unwrap_or(&u64::MAX);
+    if below(2) == 0 { micros.saturating_add(by) } else { micros.saturating_sub(by) }
+}
+
+/// The same entries with timestamps that are dated back, or rushed.
+fn misdate(entries: &mut [Entry<Command>], rng: &mut Rng) {
+    let Some(first) = entries.first().map(|it| it.stamp.time().as_micros()) else { return };
+    let mut stamp = Stamp::at_millis(false_time(first, &mut |it| rng.below(it)) / 1_000);
+    for entry in entries {
+        stamp = stamp.plus(1);
+        entry.stamp = stamp;
+    }
+}
+
 /// Another vote or checkpoint. A proposal gets other requests that clients have signed.
 fn false_vote(mut bytes: &[u8], rng: &mut Rng) -> Option<Vec<u8>> {
     let mut it = Signed::<Message, Proof>::decode(&mut bytes).ok()?;
@@ -120,7 +137,19 @@ impl Forger {
     /// A message that is well-formed and false. It is not signed yet.
     pub(super) fn falsify(&self, to: NodeId, mut bytes: &[u8], rng: &mut Rng) -> Option<Vec<u8>> {
         let topic = Topic::decode(&mut bytes).ok()?;
+        if let Topic::Log(header) = topic
+            && let Some(word) = header.word()
+        {
+            let time = false_time(word.time.as_micros(), &mut |it| rng.below(it));
+            let word = Word { time: Wall::from_micros(time), ..word };
+            return Some(encoded(&Topic::Log(Header::of_word(word))));
+        }
         let rest = match topic {
+            Topic::Log(_) if rng.below(2) == 0 => {
+                let mut entries = decode_entries(bytes).ok()?;
+                misdate(&mut entries, rng);
+                entries.iter().flat_map(encoded).collect()
+            }
             Topic::Log(_) | Topic::Segment(_) => {
                 let mut entries = decode_entries(bytes).ok()?;
                 entries.iter_mut().for_each(|it| match &mut it.body {

@@ -4,7 +4,7 @@ mod forger;
 mod lies;
 
 pub(in crate::member) use forger::{Forger, encoded};
-pub use lies::{false_notes, false_points};
+pub use lies::{false_notes, false_points, false_time};
 
 use crate::codec::Codec;
 use crate::group::Answer;

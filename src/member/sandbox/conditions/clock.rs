@@ -65,11 +65,14 @@ impl Setting {
 
     /// A wrong clock. A drift reaches the rate at which `chrony` slews.
     pub fn wrong(rng: &mut Rng) -> Self {
-        match rng.below(6) {
+        match rng.below(7) {
             0 => Self::Absent,
             1 => Self::In1970,
             2 => Self::Ahead(YEAR),
             3 => {
+                Self::Ahead(scaled(rng, DAY, const { 9_000 * YEAR.cast_unsigned() }).cast_signed())
+            }
+            4 => {
                 let most = scaled(rng, CRYSTAL, 83_333);
                 Self::Drifting(signed(rng, most))
             }

@@ -76,13 +76,9 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         self.correct_clock(at)
     }
 
-    /// A hybrid member says that it needs a wall clock, so its host has one.
     fn wrong_setting(&mut self) -> Setting {
         let rng = &mut self.group.rng;
-        match if rng.below(16) == 0 { Setting::wrong(rng) } else { self.trouble.setting } {
-            Setting::Absent if Self::is_hybrid() => Setting::In1970,
-            other => other,
-        }
+        if rng.below(16) == 0 { Setting::wrong(rng) } else { self.trouble.setting }
     }
 
     pub(super) fn correct_clock(&mut self, at: usize) -> Result<(), Finding> {

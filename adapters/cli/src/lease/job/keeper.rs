@@ -3,6 +3,7 @@
 use super::timing::Timing;
 use crate::lease::holding::{Acquisition, Held, Stop};
 use crate::lease::requests::Requests;
+use crate::lease::time::GroupTime;
 use crate::lease::{refusal, released};
 use crate::threads::boxed;
 use crate::verdict::{Failure, Verdict};
@@ -63,7 +64,11 @@ fn keep(
                 held = renewed;
                 (News::Held(held), Timing::of(held, grace).renew_at())
             }
-            Ok(Err(refused)) => (News::Lost(refusal(scope, Some(token), &refused)), Duration::MAX),
+            // The news must not wait for a question about the time.
+            Ok(Err(refused)) => (
+                News::Lost(refusal(scope, Some(token), &refused, &GroupTime::default())),
+                Duration::MAX,
+            ),
             Err(failure) => (News::Unrenewed(failure), Timing::of(held, grace).retry_at()),
         };
         tell(news);

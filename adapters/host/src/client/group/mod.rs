@@ -20,12 +20,12 @@ use super::{NoAnswer, identities};
 use crate::clock::Clock;
 use crate::config::{GroupSetup, council, hybrid};
 use crate::group::council::{Monitor, Permit};
+use crate::group::raft::driver::age::Freshness;
 use crate::service::application::{Application, Class, Command, Hosted, Response};
 use crate::signing::{Keys, PublicKey, nonce};
 use crate::tls::Identity;
 use crate::wire::read_lease::AMONG_LIARS;
 use quorate::id::{ClientId, GroupId};
-use quorate::time::Span;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
@@ -319,8 +319,7 @@ impl Router {
             Guarantee::PossiblyStale => return Ok(ReadWay::Anyway(query)),
             Guarantee::Signed => {
                 SignedRequest::certified_for::<Hosted<A>>(&query, 0)?.and_then(|read| {
-                    let now = Clock::default().now().wall.map_or(u64::MAX, |it| it.as_millis());
-                    let age = Span::millis(now.saturating_sub(read.at.stamp.millis()));
+                    let age = Freshness::Written(read.at.stamp).age(Clock::default().now());
                     Ok(Read::new(read.answer, Some(age)))
                 })
             }

@@ -1,5 +1,5 @@
 //! A cluster that begins anew on one node, with the states of a lost one. It has another identity, so it refuses all former nodes. The
-//! positions of its groups begin at the present time, as [those of a single group](crate::storage::backup) do. So do those of the groups
+//! positions of its groups begin above all former ones, as [those of a single group](crate::storage::backup) do. So do those of the groups
 //! that are created later, because the lost cluster may have had groups with their numbers.
 
 use super::directory::{DIRECTORY, Directory};
@@ -14,7 +14,7 @@ use crate::config::cluster::Config;
 use crate::service::{Service, rules};
 use crate::storage::asides::{Key, Records};
 use crate::storage::backup::inventory::Inventory;
-use crate::storage::backup::{Backup, Error};
+use crate::storage::backup::{Backup, Basis, Error, Reached, first_position};
 use crate::storage::shared_log::{Image, Task};
 use crate::wire::protocol::LogWrite;
 use quorate::codec::Codec as _;
@@ -23,7 +23,7 @@ use quorate::limits::{Limits, SNAPSHOT_RESERVE};
 use quorate::membership::roster;
 use quorate::raft::{self, Snapshot, Write};
 use quorate::replica::{self, Replica, base_of};
-use quorate::time::Now;
+use quorate::time::Wall;
 use quorate::{Position, StateMachine, hlc};
 
 /// The record with the addresses of the other nodes of the lost cluster.
@@ -82,20 +82,10 @@ fn beginning<T: StateMachine, S: Service>(
 fn first_records<T: StateMachine, S: Service>(
     (group, replica): (GroupId, Replica<T>),
     wrap: impl Fn(&T::Response) -> Option<ResponseOf<S>>,
-    (at, now): (Index, Now),
+    at: Index,
 ) -> Result<Task, Error> {
-    check_clock(&replica, at, now)?;
     let (snapshot, record) = beginning::<T, S>(replica, wrap, (at, Members::first(1)))?;
     Ok(Task::Rewrite(group, Some(snapshot), record))
-}
-
-/// A clock that is behind would give fencing tokens a second time.
-fn check_clock<T: StateMachine>(replica: &Replica<T>, at: Index, now: Now) -> Result<(), Error> {
-    let behind = replica.clock().ahead_by(now).unwrap_or_default();
-    if at <= replica.applied().entry.index || behind > hlc::Config::default().max_offset {
-        return Err(Error::Clock);
-    }
-    Ok(())
 }
 
 /// Completes the log of a founder of a group that was created in such a cluster: it begins at `at` with the `empty` state. All founders
@@ -133,31 +123,23 @@ pub fn replica_in<S: Service>(backup: &Backup, empty: S) -> Result<Replica<S>, E
 }
 
 /// The first records of a group that begins with the state in a backup.
-pub(crate) fn group<S: Service>(
-    backup: &Backup,
-    empty: S,
-    time: (Index, Now),
-) -> Result<Task, Error> {
+pub(crate) fn group<S: Service>(backup: &Backup, empty: S, at: Index) -> Result<Task, Error> {
     let group = (GroupId::new(backup.group), replica_in(backup, empty)?);
-    first_records::<_, S>(group, |it| Some(OneOf::Service(it.clone())), time)
+    first_records::<_, S>(group, |it| Some(OneOf::Service(it.clone())), at)
 }
 
 /// The same for a group that is [refounded](super::refounding), with its first position, which must be `above` this one. Its terms begin at
-/// the time in seconds, because floors and `quorate recover --into` compare its logs with those of former replicas.
+/// a millionth of that position, because floors and `quorate recover --into` compare its logs with those of former replicas.
 pub(super) fn refounded<S: Service>(
     backup: &Backup,
     empty: S,
     above: Index,
-    now: Now,
+    wall: Option<Wall>,
 ) -> Result<(Index, Beginning), Error> {
     let mut replica = replica_in(backup, empty)?;
-    let at = now
-        .wall
-        .map(|it| Index::new(it.as_micros()))
-        .filter(|it| *it > above)
-        .ok_or(Error::Clock)?;
-    check_clock(&replica, at, now)?;
     let mut applied = replica.applied();
+    let reached = Reached { index: applied.entry.index.max(above), stamp: applied.stamp };
+    let at = first_position(Basis::Directory(wall), reached)?;
     applied.entry.term = applied.entry.term.max(Term::new(at.number() / 1_000_000));
     replica.assume_applied(applied);
     Ok((
@@ -182,7 +164,7 @@ pub(crate) fn directory<S: Service>(
     (file, incarnation): (&Config, Incarnation),
     (identity, replication_factor): (u64, u8),
     (groups, former): (impl Iterator<Item = GroupId>, &Inventory),
-    time: (Index, Now),
+    at: Index,
 ) -> Result<[Task; 2], Error> {
     let (me, zone) = (NodeId::new(file.node.id), file.zone.clone().unwrap_or_default());
     let record = Record {
@@ -201,13 +183,13 @@ pub(crate) fn directory<S: Service>(
     let (election_timeout_ms, nodes) = (file.election_timeout.as_millis(), [(me, record)].into());
     let membership =
         Membership { identity, version: 1, replication_factor, election_timeout_ms, nodes };
-    let master = Master::anew(membership, me, groups.chain([DIRECTORY]), time.0);
+    let master = Master::anew(membership, me, groups.chain([DIRECTORY]), at);
     let view = postcard::to_stdvec(&Stored::of(master.map.clone())).map_err(|_| Error::State)?;
     let replica =
         Replica::new(config(), Directory::anew(master, former.groups(), former.removed()))
             .map_err(|_| Error::State)?;
     Ok([
-        first_records::<_, S>((DIRECTORY, replica), |it| Some(OneOf::Directory(*it)), time)?,
+        first_records::<_, S>((DIRECTORY, replica), |it| Some(OneOf::Directory(*it)), at)?,
         Task::View(view, Vec::new()),
     ])
 }

@@ -1,6 +1,6 @@
-//! Notices that the civil clocks of two nodes differ too much, also while all groups are idle.
+//! Notices that the wall clocks of two nodes differ too much, also while all groups are idle.
 //!
-//! A follower refuses entries whose timestamps are too far ahead of its clock. So each node sends its clock to the others once a
+//! An idle group does not tell its followers the time. So each node sends its clock to the others once a
 //! second. A delay makes a clock seem behind, but never ahead. Therefore a node finds only clocks that are ahead of its own, and tells
 //! their nodes. A program that does not know these messages ignores them.
 
@@ -89,7 +89,7 @@ impl Clocks {
     }
 
     /// Whether the clock of this node differs from those of a majority.
-    pub(super) fn is_own_wrong(&self) -> bool {
+    fn is_own_wrong(&self) -> bool {
         self.differing.len() > self.others.div_ceil(2)
     }
 
@@ -116,8 +116,7 @@ impl Clocks {
             )
         } else {
             format!(
-                "the clock of node {node} is {by} {other} this node's clock, so one of them refuses the log entries of the other; \
-                 correct the clock that is wrong"
+                "the clock of node {node} is {by} {other} this node's clock; correct the clock that is wrong"
             )
         })
     }

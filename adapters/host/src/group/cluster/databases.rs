@@ -312,7 +312,7 @@ impl<S: Service> Driver<S> {
             self.databases.fetching.remove(group);
         }
         let (it, replica) = self.databases.open.get_mut(&group).zip(self.node.group(group))?;
-        let mut log = Log::of(replica, &it.backlog).at(self.now);
+        let mut log = Log::of(replica, &it.backlog).at(replica.time(self.now));
         log.may_fetch = may_fetch;
         let (errands, key) = (it.database.errands(now, &log), (group, it.since));
         while let Some(work) = it.database.next_job() {

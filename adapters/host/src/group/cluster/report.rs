@@ -19,10 +19,10 @@ impl<S: Service> Driver<S> {
     pub(super) fn diagnose(&mut self, group: GroupId, question: Question, io: &impl Io) -> Body<S> {
         let (now, word) = (self.now.mono, |(first, last)| format!("{first}-{last} "));
         let text = match question {
-            Question::Trouble => self.clocks.trouble().or_else(|| self.health().stall(now)),
-            Question::Ready => {
-                let clock = self.clocks.trouble().filter(|_| self.clocks.is_own_wrong());
-                Some(self.health().readiness(now, clock).into_answer())
+            Question::Trouble => self.health().stall(now).or_else(|| self.clocks.trouble()),
+            Question::Ready => Some(self.health().readiness(now).into_answer()),
+            Question::Time => {
+                self.node.group(group).map(|it| it.time(self.now).millis().to_string())
             }
             Question::Figures => Some(lines_of(self.figures(group, io))),
             Question::Census => Some(self.census().to_string()),

@@ -17,7 +17,7 @@ use quorate::node::Node;
 use quorate::raft::{Message, Snapshot, Write};
 use quorate::replica::{self, Header, Replica};
 use quorate::rng::Rng;
-use quorate::time::{Now, Span, Wall};
+use quorate::time::Span;
 use quorate::{hlc, raft};
 use std::fmt;
 
@@ -50,8 +50,6 @@ pub struct Settings<S> {
     /// The lines about the keys of the file that have no effect.
     pub(crate) unused: Vec<String>,
     pub(crate) boot: u64,
-    /// While the node starts, or refounds a group: the time, and since when the wall clock was not set.
-    pub(crate) steady_since: Option<(Now, Wall)>,
     /// Whether the host runs [jobs](super::jobs).
     pub(crate) has_jobs: bool,
     /// From which each group draws its election timeouts, together with its number.
@@ -196,9 +194,6 @@ impl<S: Service> Settings<S> {
             for (write, entries) in writes? {
                 replica.replay(&write, &entries).map_err(OpenError::Recover)?;
             }
-        }
-        if let Some((now, since)) = self.steady_since {
-            replica.trust_wall_clock_since(now, since);
         }
         replica.recall_commit(applied);
         let freezes = self.has_jobs

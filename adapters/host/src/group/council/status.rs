@@ -13,6 +13,7 @@ use crate::signing::{Hello, Keys, Reply, Request, RollError, Speaker, Verifier};
 use crate::text::{hex, unhex};
 use quorate::id::{ClientId, Digest, Slot};
 use quorate::pbft::Scope;
+use quorate::time::Now;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -41,6 +42,8 @@ pub(super) fn is_question(request: &Request) -> bool {
 /// | `ignored_…` | the messages that were valid and of no use |
 /// | `views_entered`, `views_left_…` | how often it has entered a view, and left one for this reason |
 /// | `rules`, `rules_known`, `rules_held_by_2` | the [rules number](crate::service::rules), as for every node |
+/// | `clock_ahead_ms`, `clock_behind_ms` | how far its wall clock differs from the group's time, as for every node |
+/// | `time_ms` | only for a client: the group's time, as the member knows it |
 /// | `sync_us_…` | how long its writes wait until they are durable, as for every node |
 ///
 /// The state machine adds figures of its own, such as `leases` and `leases_limit`.
@@ -145,9 +148,18 @@ const INTERFACE: &str = "interface x";
 
 impl<S: Service> Member<S> {
     /// The status as a client gets it.
-    pub(super) fn status_text(&self) -> String {
+    pub(super) fn status_text(&self, now: Now) -> String {
         let interface = S::interface(SEALED).map(|it| format!("{INTERFACE}{}\n", hex(&it)));
-        self.status().to_string() + &interface.unwrap_or_default()
+        let mut status = self.status_at(now);
+        status.0.insert("time_ms".to_owned(), self.council().time(now).millis());
+        status.to_string() + &interface.unwrap_or_default()
+    }
+
+    /// The status with the figures about the wall clock.
+    pub(super) fn status_at(&self, now: Now) -> MemberStatus {
+        let mut status = self.status();
+        status.0.extend(self.clock_figures(now).map(|(name, value)| (name.to_owned(), value)));
+        status
     }
 
     /// What the member says about itself.

@@ -63,8 +63,6 @@ pub(super) struct CouncilView {
     pub(super) accused: Members,
     pub(super) rules: Standing,
     pub(super) costs: [(&'static str, u64); 3],
-    /// How far its last timestamp is ahead of the node's civil clock.
-    pub(super) ahead: Span,
 }
 
 impl CouncilView {
@@ -93,15 +91,7 @@ impl CouncilView {
         } else {
             format!("; proved to lie: node {}", accused.join(", "))
         };
-        let clock = match self.ahead.as_millis() / 1_000 {
-            0..2 => String::new(),
-            secs => format!(
-                "; its last timestamp is {secs} s ahead of this clock: correct the clock, or wait that long"
-            ),
-        };
-        format!(
-            "{primary}, {committed} positions are committed, {waiting} requests wait{liars}{clock}"
-        )
+        format!("{primary}, {committed} positions are committed, {waiting} requests wait{liars}")
     }
 }
 
@@ -242,9 +232,6 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
             count => format!("at entry {first}, with {count} critical commands"),
         };
         match self.group.mode() {
-            Mode::Open if self.group.is_time_in_doubt() => format!(
-                "waits in epoch {epoch} until other members have told it the time, because its computer has restarted or it is new"
-            ),
             Mode::Open => format!("takes part in epoch {epoch}, which began {why}"),
             Mode::Closed => format!("has left epoch {epoch}; PBFT decides how the next one begins"),
             Mode::Removed => format!("is no member any more since epoch {epoch}"),

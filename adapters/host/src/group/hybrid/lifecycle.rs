@@ -10,6 +10,7 @@ use crate::storage::records::Record;
 use quorate::StateMachine;
 use quorate::codec::Codec;
 use quorate::id::GroupId;
+use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Now, Span};
 
 /// How long a node stays in a council that has ended, so that the other members get there too.
@@ -18,6 +19,8 @@ const STAYS: Span = Span::millis(500);
 const PRECISION: Span = Span::millis(25);
 /// The rules number from which members can be in doubt about the time.
 const DOUBTS_FROM: u8 = 7;
+/// The rules number from which no program reads the record of the time.
+const STEADY_FROM: u8 = 8;
 /// What a node says once it was removed.
 const REMOVED: &str = "this node is no member any more; stop it once `quorate status` shows that the others take part in the newest epoch";
 
@@ -119,27 +122,10 @@ impl Lifecycle {
         now: Now,
         member: &mut HybridMember<S, M, H>,
     ) -> Result<Option<&'static str>, Stopped> {
-        let (stored, by) = (self.held_back, member.group().replica().held_back(now));
-        let steps = self.clock.steps(now).filter(|_| S::MEASURES_TIME);
-        let rules = member.council.council().state().charter().rules_number();
-        let known_after = if S::MEASURES_TIME && rules.is_some_and(|it| it.number() >= DOUBTS_FROM)
-        {
-            self.clock.known_after(member.group().is_time_in_doubt())
-        } else {
-            stored.known_after
-        };
-        let held_back = HeldBack { by, steps: steps.unwrap_or(stored.steps), known_after };
-        let mut write = |record| member.council.records().put(record).map_err(|it| Stopped(it.0));
-        if stored.by.as_micros().abs_diff(by.as_micros()) >= PRECISION.as_micros()
-            || stored.has_step_to(held_back)
-            || stored.known_after != known_after
-        {
-            write(Record::HeldBack(held_back))?;
-            self.held_back = held_back;
-        }
+        self.record_time(now, member)?;
         match &self.succession {
             Succession::At(at, generation) if now.mono >= *at => {
-                write(generation.record())?;
+                member.council.records().put(generation.record()).map_err(|it| Stopped(it.0))?;
                 return Err(Stopped(MEMBERS_CHANGED.to_owned()));
             }
             Succession::At(..) | Succession::Removed => return Ok(None),
@@ -156,6 +142,40 @@ impl Lifecycle {
         }
         self.succession = Succession::Removed;
         Ok(self.say_removed())
+    }
+
+    /// Below rules 8, writes down how far the group's time is behind the wall clock. See [`clock_file`](crate::storage::clock_file).
+    fn record_time<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host>(
+        &mut self,
+        now: Now,
+        member: &mut HybridMember<S, M, H>,
+    ) -> Result<(), Stopped> {
+        let rules = member.council.council().state().charter().rules_number();
+        let rules = rules.map_or(0, RulesNumber::number);
+        if !S::MEASURES_TIME || rules >= STEADY_FROM {
+            return Ok(());
+        }
+        let stored = self.held_back;
+        let by = member.group().replica().held_back(now);
+        let steps = self.clock.steps(now).unwrap_or(stored.steps);
+        let known_after = if rules >= DOUBTS_FROM {
+            self.clock.known_after(member.group().is_time_in_doubt())
+        } else {
+            stored.known_after
+        };
+        let held_back = HeldBack { by, steps, known_after };
+        if stored.by.as_micros().abs_diff(by.as_micros()) >= PRECISION.as_micros()
+            || stored.has_step_to(held_back)
+            || stored.known_after != known_after
+        {
+            member
+                .council
+                .records()
+                .put(Record::HeldBack(held_back))
+                .map_err(|it| Stopped(it.0))?;
+            self.held_back = held_back;
+        }
+        Ok(())
     }
 
     fn say_removed(&mut self) -> Option<&'static str> {

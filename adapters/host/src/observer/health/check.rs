@@ -116,9 +116,9 @@ impl Health {
         }
     }
 
-    /// Whether the node can store, and whether what it has stored gets committed. `clock` says why it refuses entries, if it does.
-    pub(crate) fn readiness(&mut self, now: Instant, clock: Option<String>) -> Readiness {
-        match self.stall(now).or(clock) {
+    /// Whether the node can store, and whether what it has stored gets committed.
+    pub(crate) fn readiness(&mut self, now: Instant) -> Readiness {
+        match self.stall(now) {
             Some(why) => Readiness::NotReady(why),
             None => self.probe.as_mut().map(|it| it.check(now)).unwrap_or_default(),
         }

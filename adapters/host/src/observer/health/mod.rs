@@ -11,7 +11,6 @@
 //! |---|---|
 //! | `the disk has not finished a write` | a write has waited for the disk for 5 s |
 //! | `the disk takes no write` | the data folder is full, read-only or damaged |
-//! | `the clock of` | the node refuses entries because a clock is wrong |
 //! | `knows no leader` | the node is cut off, or the group has no quorum |
 //! | `has committed none of the entries` | entries have waited for a quorum for 5 s, although there is a leader |
 //! | `the council has ordered none` | critical commands have waited for 5 s |

@@ -86,7 +86,7 @@ enum Record<'a, C: Clone> {
     Full,
     /// Before the next step, the replica has taken this entry as committed.
     Recalled(quorate::id::EntryId),
-    /// Before the first step, the replica was told since when its wall clock was not set, in microseconds.
+    /// Only version 0.1.2 writes this: since when the wall clock was not set, in microseconds.
     Trusted(Elapsed, u64),
 }
 

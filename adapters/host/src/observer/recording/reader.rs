@@ -63,7 +63,7 @@ impl fmt::Display for Error {
                 write!(f, "holds a disk from which no replica recovers: {error}")
             }
             Self::OtherReplica => {
-                f.write_str("gives another replica than the recorded one, before the first step")
+                f.write_str("gives another replica than the recorded one, before the first step; replay it with the version that has recorded it")
             }
         }
     }

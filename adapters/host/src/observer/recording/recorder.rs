@@ -7,7 +7,7 @@ use crate::service::Service;
 use quorate::Refused;
 use quorate::raft::{Snapshot, Write};
 use quorate::replica::{Entry, Input, Output, Replica};
-use quorate::time::{Now, Wall};
+use quorate::time::Now;
 use serde::Serialize;
 use std::fmt;
 
@@ -91,12 +91,6 @@ impl Recorder {
     /// Records that the replica takes an entry from before its restart as committed.
     pub(crate) fn recall_commit(&mut self, entry: quorate::id::EntryId) {
         self.record(&Record::<()>::Recalled(entry));
-    }
-
-    /// Records since when the replica trusts its wall clock.
-    pub(crate) fn trust_wall_clock_since(&mut self, now: Now, since: Wall) {
-        let elapsed = self.times.encode(now);
-        self.record(&Record::<()>::Trusted(elapsed, since.as_micros()));
     }
 
     /// Records an input before its step, because the step may panic.

@@ -9,7 +9,7 @@ use quorate::membership::Address;
 use quorate::membership::roster::MemberId;
 use quorate::raft::{Configuration, Snapshot};
 use quorate::replica::{Entry, Header, Input, Output, Replica, Request};
-use quorate::time::{Now, Wall};
+use quorate::time::Now;
 use quorate::{Machine, Refused};
 use std::io::Read;
 
@@ -164,12 +164,8 @@ impl<S: Service, R: Read> Replay<S, R> {
             match self.reader.next().map_err(placed)? {
                 Found::Content(at, content) => match decode::<S>(&content) {
                     Some((Record::Recalled(entry), _)) => self.replica.recall_commit(entry),
-                    Some((Record::Trusted(elapsed, since), _)) => {
-                        self.replica.trust_wall_clock_since(
-                            self.times.decode(elapsed),
-                            Wall::from_micros(since),
-                        )
-                    }
+                    // The times of later records are differences to this one.
+                    Some((Record::Trusted(elapsed, _), _)) => _ = self.times.decode(elapsed),
                     _ => break (at, content),
                 },
                 Found::End => return Ok(None),

@@ -14,7 +14,6 @@ use crate::server::handshake::cluster::Nodes;
 use crate::server::kind::cluster::ClusterNode;
 use crate::service::Service;
 use crate::start::{self, StartError};
-use crate::storage::clock_file::ClockWatch;
 use crate::storage::database::refuse_database;
 use crate::storage::platform::Platform;
 use crate::storage::store::OpenError;
@@ -47,9 +46,7 @@ pub(super) fn open_with<S: Service, P: Platform>(
     let commands = command_limit(config.max_command_bytes)?;
     let config = &if choices.merge.is_some() { config.clone() } else { config.without_merging() };
     let (data, me, mut lines) = (&config.node.data, NodeId::new(config.node.id), Vec::new());
-    let clock = ClockWatch::open(platform, data, choices.boot, now);
-    let time = (now, clock.steady_since());
-    let opened = start::cluster::open_in(platform, (config, true), time, state, |line| {
+    let opened = start::cluster::open_in(platform, (config, true), state, |line| {
         lines.push(Output::Log(line))
     });
     let start::cluster::Opened { mut driver, log, known, life, folder, asides } =
@@ -70,7 +67,8 @@ pub(super) fn open_with<S: Service, P: Platform>(
     identity.inspect(|it| it.watch(DIRECTORY, Some(me)));
     let port = Port::unsigned(None, identity, platform.connections());
     let mut io = io(platform, now, identity, vec![port], disks);
-    (io.outputs, io.clock, io.commands) = (lines, clock, commands);
+    io.outputs = lines;
+    io.commands = commands;
     let addresses = [me].into_iter().chain(driver.view.others()).map(|it| driver.view.address(it));
     let contact = Contact::new(addresses.collect(), GroupId::new(1), identity.cloned());
     let mut nodes = Nodes::open(&mut io, config, &mut driver.view, known, life);

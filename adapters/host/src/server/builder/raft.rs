@@ -18,7 +18,6 @@ use crate::server::disks::Disks;
 use crate::server::kind::raft::RaftNode;
 use crate::service::Service;
 use crate::start::{self, StartError};
-use crate::storage::clock_file::ClockWatch;
 use crate::storage::database::refuse_database;
 use crate::storage::platform::Platform;
 use crate::storage::store::OpenError;
@@ -66,9 +65,7 @@ pub(super) fn open_with<S: Service, P: Platform, M: Working<S>>(
         (&config.node.data, GroupId::new(config.group.id), settings.identity.as_ref());
     let opened =
         start::raft::open(platform, (config, &settings), state, now, choices.recorder.as_mut());
-    let (mut inner, store, record) = opened.map_err(StartError::Open)?;
-    let clock = ClockWatch::open(platform, data, choices.boot, now);
-    clock.tell(now, &mut inner, choices.recorder.as_mut());
+    let (inner, store, record) = opened.map_err(StartError::Open)?;
     let (book, syncs) = (store.book().clone(), store.syncs());
     let mut disks =
         Disks::new(platform, data, data).map_err(|it| StartError::Open(unusable(it)))?;
@@ -98,7 +95,7 @@ pub(super) fn open_with<S: Service, P: Platform, M: Working<S>>(
     let ports = vec![Port::unsigned(Some(group), identity, platform.connections())];
     server(
         Box::new(node),
-        Io { clock, commands, ..io(platform, now, identity, ports, disks) },
+        Io { commands, ..io(platform, now, identity, ports, disks) },
         &[&config.node.listen],
         contact,
         settings.pulse.clone(),

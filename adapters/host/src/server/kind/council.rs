@@ -183,7 +183,8 @@ impl<S: Service> Node for CouncilNode<S> {
         if self.member.deadline().is_some_and(|at| at <= io.now.mono) {
             self.member.tick(io.now, &mut self.effects);
         }
-        for line in self.member.compare(io.now.mono, &mut self.effects) {
+        let clock = self.member.watch_clock(io.now);
+        for line in self.member.compare(io.now.mono, &mut self.effects).into_iter().chain(clock) {
             self.log.line(io, line);
         }
         self.perform(io);

@@ -72,7 +72,7 @@ pub struct Lease {
     pub token: Token,
     /// How long the lease lasts from each renewal.
     pub duration: Span,
-    /// When it runs out, in the time of the table, which is close to civil time.
+    /// When it runs out, in the [group's time](crate::wire::diagnostics::TIME). That can be far from the wall clocks.
     pub expires_at: Stamp,
 }
 

@@ -69,8 +69,8 @@ pub fn restore<S: Service<Command: Codec>, C: Service<Command: Codec>>(
     if !is_repeated {
         let backup = certified::<S>(&lost, source).map_err(refused)?;
         let replica = replica(&lost.file.directory, &backup, empty).map_err(refused)?;
-        let (founders, at) = (lost.founders()?, operator.position(&lost)?);
-
+        let founders = lost.founders()?;
+        let at = operator.position(&lost, replica.applied())?;
         let digest = digest.unwrap_or_else(|| state_digest(&backup.state));
         let (life, first) = life(&lost, (replica, digest), (at, founders)).map_err(refused)?;
         lost = operator.begin_life(&lost, founders, (life, &first))?;

@@ -158,25 +158,13 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
     // A new folder records the node's slot, which the group may have chosen.
     let known = newest_generation(platform, config)?;
     let entered = known.as_ref().filter(|_| is_new).map(|it| it.config::<S>(config)).transpose()?;
-    // A clock that is behind the log refuses a start. It must not end a running node whose members change.
-    let has_run = |number: u32| {
-        number == 0 || platform.has(&config.council.data.join(number.to_string())).unwrap_or(true)
-    };
-    let checked = Now {
-        wall: now.wall.filter(|_| known.as_ref().is_none_or(|it| has_run(it.number()))),
-        ..now
-    };
     let seat = entered
         .as_ref()
         .zip(known.as_ref())
         .map(|(config, it)| (config.council.me, it.since::<S>()));
-    let AmongLiars { replica, store, newest } = store::open_among_liars(
-        platform,
-        (&entered.as_ref().unwrap_or(config).node, seat),
-        state,
-        checked,
-    )
-    .map_err(StartError::Node)?;
+    let AmongLiars { replica, store, newest } =
+        store::open_among_liars(platform, (&entered.as_ref().unwrap_or(config).node, seat), state)
+            .map_err(StartError::Node)?;
     let generation = match known {
         Some(generation) => generation,
         // It is written down when the group begins, so that nodes which are added to the file later do not count as founders.

@@ -14,7 +14,7 @@ use crate::start::anew::Remains;
 use crate::start::certified::plumbing::TrustExt as _;
 use crate::start::certified::{Position, Trust};
 use crate::start::cluster::LIMITS;
-use crate::storage::backup::{self, Survivor, replacing};
+use crate::storage::backup::{self, Basis, Survivor, replacing};
 use crate::storage::database::{FOLDER, Kept, spool};
 use quorate::id::{GroupId, Index, NodeId};
 use std::fs;
@@ -83,17 +83,11 @@ impl Plan<'_> {
         self.check_alone(config, founders(config))?;
         let state = Hosted::<A>::default();
         let begun = if let Some(file) = self.backup {
-            backup::restore_within(
-                config,
-                settings.state,
-                &saved::load(file)?,
-                state,
-                self.clock.now(),
-            )?
+            backup::restore_from(config, settings.state, &saved::load(file)?, state, self.basis())?
         } else {
             let survivor = Survivor::open(config, state, self.clock.now())?;
             self.check_alone(config, survivor.others())?;
-            survivor.begin_group(self.clock.now())?
+            survivor.tokens_above(self.options.floor).begin_group(self.clock.now())?
         };
         Ok(Recovered::of(begun, Vec::new()))
     }
@@ -126,7 +120,7 @@ impl Plan<'_> {
             )
         };
         let export = backup::Export::in_file::<D>(&file)?;
-        Ok(Recovered::of(export.begin_group(config, open, former, self.clock.now())?, Vec::new()))
+        Ok(Recovered::of(export.begin_group(config, open, former, self.basis())?, Vec::new()))
     }
 
     fn cluster<A: Application>(&self, config: &cluster::Config) -> Result<Recovered, Error> {
@@ -137,6 +131,7 @@ impl Plan<'_> {
         };
         self.check_cluster(config, &remains)?;
         let empty = self.accepted(remains.missing().collect())?;
+        let remains = remains.tokens_above(self.options.floor);
         Ok(Recovered::of(
             remains.begin_cluster(config, Hosted::<A>::default, self.clock.now())?,
             empty,
@@ -161,7 +156,7 @@ impl Plan<'_> {
             files.extend(all.filter(|it| !matches!(it.1.try_exists(), Ok(false))));
             (Remains::of(inventory), Vec::new())
         } else if data.join(FOLDER).exists() {
-            Remains::read(config, Hosted::<OnDisk<D>>::default, self.clock.now())?
+            Remains::read(config, Hosted::<OnDisk<D>>::default)?
         } else {
             return Err(backup::Error::Empty { folder: data.clone() }.into());
         };
@@ -182,6 +177,7 @@ impl Plan<'_> {
         // One file is open at a time.
         let exports =
             files.iter().map(|(group, file)| Ok((*group, backup::Export::in_file::<D>(file)?)));
+        let remains = remains.tokens_above(self.options.floor);
         Ok(Recovered::of(remains.begin_databases(config, exports, open, self.clock.now())?, empty))
     }
 
@@ -191,10 +187,11 @@ impl Plan<'_> {
                 "a group whose members may lie is not recovered from one node, which may lie about its state; restore a backup",
             );
         };
-        let at = Position::new(
-            self.options.position,
-            self.clock.now().wall.ok_or(backup::Error::Clock)?,
-        )?;
+        let number = self.options.position;
+        let at = match self.options.floor {
+            Some(floor) => Position::above(number, floor),
+            None => Position::new(number, self.clock.now().wall.ok_or(backup::Error::Clock)?)?,
+        };
         let (position, empty) = match (
             &self.config,
             self.options.former.clone().transpose().map_err(Error::Usage)?,
@@ -228,6 +225,10 @@ impl Plan<'_> {
             }
         };
         Ok(Recovered { position: Some(position), empty, ..Recovered::default() })
+    }
+
+    fn basis(&self) -> Basis {
+        Basis::of(self.clock.now(), self.options.floor)
     }
 
     /// Keeps a call that was left in a program from beginning another group at the next start.

@@ -88,6 +88,7 @@ pub struct Recovery {
 struct Options {
     former: Option<Result<ServerConfig, String>>,
     position: Option<u64>,
+    floor: Option<u64>,
     accepts_missing: bool,
 }
 
@@ -143,6 +144,13 @@ impl Recovery {
     /// Where members may lie: the [position](Recovered::position) that the first founder has got, within the last hour. The first gives `None`.
     pub const fn at(mut self, position: Option<u64>) -> Self {
         self.options.position = position;
+        self
+    }
+
+    /// Lets the new fencing tokens begin above `floor`, which is the highest that any resource has seen. No date is used then. Without
+    /// this, the call fails if the wall clock does not show how high earlier tokens are. Where members may lie, all founders give the same.
+    pub const fn tokens_above(mut self, floor: u64) -> Self {
+        self.options.floor = Some(floor);
         self
     }
 

@@ -3,6 +3,7 @@
 use super::file::Backup;
 use super::first_folder::{FirstFolder, first_member};
 use super::overlay::Overlay;
+use super::positions::{Basis, HIGHEST};
 use super::replacing::{finish, replace};
 use crate::config::Config;
 use crate::disk::folder::{self, Folder, Identity, LOCK, Lock, StateLimits};
@@ -55,8 +56,10 @@ pub enum Error {
     Export(String),
     /// The database has failed.
     Database(crate::service::database::Error),
-    /// The clock of the machine is not set, or is behind the data.
+    /// The wall clock does not show how high earlier fencing tokens are. Repeat the call with a floor for them.
     Clock,
+    /// The floor for the fencing tokens leaves no room for new ones.
+    Floor,
     /// The group can no longer merge changes that a node has taken without a quorum, because their actors have retired.
     Retired {
         /// How many values these actors have written in the node's document.
@@ -92,9 +95,15 @@ impl fmt::Display for Error {
             }
             Self::Export(why) => write!(f, "the backup cannot be read: {why}; use another one"),
             Self::Database(error) => write!(f, "the database has failed: {error}"),
-            Self::Clock => {
-                f.write_str("the clock of this machine is not set, or is behind the data; correct it and try again")
-            }
+            Self::Clock => f.write_str(
+                "the wall clock of this machine is not set, is behind the data or is far ahead, so it does not show how high earlier \
+                 fencing tokens are; give --tokens-above N (in code, `tokens_above`), where N is the highest token that any resource \
+                 has seen, or 0 if none checks tokens",
+            ),
+            Self::Floor => write!(
+                f,
+                "fencing tokens cannot begin above {HIGHEST}; give --tokens-above the highest token that a resource has really seen"
+            ),
         }
     }
 }
@@ -164,6 +173,8 @@ pub struct Survivor<S: Service + Mergeable> {
     book: Book,
     /// The limits of the new group.
     limits: StateLimits,
+    /// The highest fencing token that the operator knows.
+    floor: Option<u64>,
     /// None if the folder has no file for the lock. Then no node uses it.
     pub(super) lock: Option<Lock>,
 }
@@ -216,6 +227,7 @@ impl<S: Service + Mergeable> Survivor<S> {
             aside,
             book: store.book().clone(),
             limits,
+            floor: None,
             lock,
         })
     }
@@ -224,6 +236,12 @@ impl<S: Service + Mergeable> Survivor<S> {
     #[must_use]
     pub fn with_usual_limits(self) -> Self {
         Self { limits: StateLimits::default(), ..self }
+    }
+
+    /// With the highest fencing token that any resource has seen, the new tokens are above it, and no date is used.
+    #[must_use]
+    pub fn tokens_above(self, floor: Option<u64>) -> Self {
+        Self { floor, ..self }
     }
 
     /// The replica, with everything applied that was in its log.
@@ -261,7 +279,7 @@ impl<S: Service + Mergeable> Survivor<S> {
     /// [`Error`].
     pub fn begin_group(self, now: Now) -> Result<Begun, Error> {
         let mut unmerged = self.unmerged();
-        let Self { config, replica, aside, book, limits, lock } = self;
+        let Self { config, replica, aside, book, limits, floor, lock } = self;
         let former = book.me().incarnation.number();
         drop(lock);
         let merge = |state: &mut S| {
@@ -272,7 +290,7 @@ impl<S: Service + Mergeable> Survivor<S> {
             }
             Ok(())
         };
-        let begun = begin(&config, limits, replica, merge, former, now)?;
+        let begun = begin(&config, limits, replica, merge, former, Basis::of(now, floor))?;
         Ok(Begun { unmerged, ..begun })
     }
 }
@@ -301,8 +319,32 @@ pub fn restore_within<S: Service>(
     state: S,
     now: Now,
 ) -> Result<Begun, Error> {
+    restore_from(config, limits, backup, state, Basis::Clock(now.wall))
+}
+
+/// Like [`restore_within`], without a date. The new fencing tokens are above `floor`: the highest that any resource has seen.
+///
+/// # Errors
+/// [`Error`].
+pub fn restore_above<S: Service>(
+    config: &Config,
+    limits: StateLimits,
+    backup: &Backup,
+    state: S,
+    floor: u64,
+) -> Result<Begun, Error> {
+    restore_from(config, limits, backup, state, Basis::Floor(floor))
+}
+
+pub(crate) fn restore_from<S: Service>(
+    config: &Config,
+    limits: StateLimits,
+    backup: &Backup,
+    state: S,
+    basis: Basis,
+) -> Result<Begun, Error> {
     folder::check_empty(&config.node.data)?;
-    begin(config, limits, replica_of(config, limits, backup, state)?, |_| Ok(()), 0, now)
+    begin(config, limits, replica_of(config, limits, backup, state)?, |_| Ok(()), 0, basis)
 }
 
 /// Like [`restore`], on the disks of a simulator. It writes the folder in place, so the disks must not fail meanwhile.
@@ -317,9 +359,34 @@ pub fn restore_on<S: Service>(
     state: S,
     now: Now,
 ) -> Result<(), Error> {
+    write_in_place(platform, config, backup, state, Basis::Clock(now.wall))
+}
+
+/// Like [`restore_on`], with a floor as for [`restore_above`].
+///
+/// # Errors
+/// [`Error`].
+#[doc(hidden)]
+pub fn restore_above_on<S: Service>(
+    platform: &impl Platform,
+    config: &Config,
+    backup: &Backup,
+    state: S,
+    floor: u64,
+) -> Result<(), Error> {
+    write_in_place(platform, config, backup, state, Basis::Floor(floor))
+}
+
+fn write_in_place<S: Service>(
+    platform: &impl Platform,
+    config: &Config,
+    backup: &Backup,
+    state: S,
+    basis: Basis,
+) -> Result<(), Error> {
     let limits = StateLimits::default();
     let replica = replica_of(config, limits, backup, state)?;
-    let first = FirstFolder::of(platform, config, limits, replica, |_| Ok(()), now)?;
+    let first = FirstFolder::of(platform, config, limits, replica, |_| Ok(()), basis)?;
     first.write(platform, &config.node.data, 0)
 }
 
@@ -355,9 +422,9 @@ fn begin<S: Service>(
     replica: Replica<S>,
     prepare: impl FnOnce(&mut S) -> Result<(), Error>,
     former: u64,
-    now: Now,
+    basis: Basis,
 ) -> Result<Begun, Error> {
-    let first = FirstFolder::of(&Os, config, limits, replica, prepare, now)?;
+    let first = FirstFolder::of(&Os, config, limits, replica, prepare, basis)?;
     let former = replace(&config.node.data, |path| first.write(&Os, path, former))?;
     Ok(Begun { identity: first.identity, former, unmerged: None })
 }

@@ -2,7 +2,7 @@
 
 use super::first_folder::FirstFolder;
 use super::replacing::replace;
-use super::{Begun, Error, empty_replica};
+use super::{Basis, Begun, Error, empty_replica};
 use crate::config::Config;
 use crate::disk::folder::{self, StateLimits};
 use crate::service::application::Hosted;
@@ -13,7 +13,7 @@ use crate::storage::platform::{Os, Platform as _};
 use quorate::Position;
 use quorate::id::Index;
 use quorate::limits::Limits;
-use quorate::time::{Now, Wall};
+use quorate::time::Now;
 use std::fs::File;
 use std::io::{Read, Write};
 use std::path::Path;
@@ -30,7 +30,7 @@ pub fn restore_database<D: Database>(
     now: Now,
 ) -> Result<Begun, Error> {
     folder::check_empty(&config.node.data)?;
-    Export::of::<D>(backup)?.begin_group(config, open, 0, now)
+    Export::of::<D>(backup)?.begin_group(config, open, 0, Basis::Clock(now.wall))
 }
 
 /// Writes the backup of a database whose node does not run, for a group that has lost its majority for good. The backup has what that
@@ -104,29 +104,30 @@ impl<R: Read> Export<R> {
         config: &Config,
         open: impl FnOnce(&Path) -> Result<D, database::Error>,
         former: u64,
-        now: Now,
+        basis: Basis,
     ) -> Result<Begun, Error> {
         let mut replica = empty_replica(config, Hosted::<OnDisk<D>>::new(false))?;
         replica.assume_applied(self.position());
-        let first = FirstFolder::of(&Os, config, StateLimits::default(), replica, |_| Ok(()), now)?;
+        let first =
+            FirstFolder::of(&Os, config, StateLimits::default(), replica, |_| Ok(()), basis)?;
         let former = replace(&config.node.data, |path| {
             first.write(&Os, path, former)?;
-            self.import((path, &path.join(FOLDER)), open, Limits::default().sessions, now)
+            self.import((path, &path.join(FOLDER)), open, Limits::default().sessions, first.at)
         })?;
         Ok(Begun { identity: first.identity, former, unmerged: None })
     }
 
-    /// Fills the database in a `folder` of a new data folder, for a group whose positions begin now.
+    /// Fills the database in a `folder` of a new data folder, for a group whose positions begin after `at`.
     pub(crate) fn import<D: Database>(
         self,
         (data, folder): (&Path, &Path),
         open: impl FnOnce(&Path) -> Result<D, database::Error>,
         sessions: usize,
-        now: Now,
+        at: Index,
     ) -> Result<(), Error> {
         let (Self(mut head, mut backup), owner) =
             (self, folder::incarnation_in(data).ok_or(Error::State)?);
-        head.last.index = Index::new(now.wall.map_or(0, Wall::as_micros));
+        head.last.index = at;
         Os.open(folder)?;
         let worker = open(folder).and_then(|it| Worker::open(it, owner, sessions));
         worker.map_err(Error::Database)?.import(&head, &mut backup).map_err(|it| match it {

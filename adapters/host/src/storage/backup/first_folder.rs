@@ -1,6 +1,6 @@
 //! What the data folder of the member holds with which a new group begins.
 
-use super::Error;
+use super::{Basis, Error, Reached, first_position};
 use crate::config::Config;
 use crate::disk::folder::{Folder, Identity, Membership, StateLimits};
 use crate::disk::log::Options;
@@ -13,12 +13,10 @@ use crate::storage::store::{OpenError, address_of, bytes_of_page, open_log};
 use crate::wire::address_book::{Entry, Page, written};
 use crate::wire::protocol::LogWrite;
 use crate::wire::state_limits::founder_for;
-use quorate::hlc;
 use quorate::id::{Incarnation, Index, Members, NodeId, Slot};
 use quorate::limits::Limits;
 use quorate::raft::Write;
 use quorate::replica::{Replica, base_of};
-use quorate::time::{Now, Wall};
 use std::path::Path;
 
 /// The slot of that member.
@@ -31,26 +29,23 @@ pub(super) struct FirstFolder {
     limits: StateLimits,
     membership: Membership,
     state: Vec<u8>,
+    /// The position after which the log begins.
+    pub(super) at: Index,
     /// The identity of the new group.
     pub(super) identity: u64,
 }
 
 impl FirstFolder {
-    /// The folder with the state of this replica, and positions that begin now.
+    /// The folder with the state of this replica.
     pub(super) fn of<S: Service>(
         platform: &impl Platform,
         config: &Config,
         limits: StateLimits,
         mut replica: Replica<S>,
         prepare: impl FnOnce(&mut S) -> Result<(), Error>,
-        now: Now,
+        basis: Basis,
     ) -> Result<Self, Error> {
-        let at = Index::new(now.wall.map(Wall::as_micros).ok_or(Error::Clock)?);
-        let behind = replica.clock().ahead_by(now).unwrap_or_default();
-        // A clock that is behind would give fencing tokens a second time.
-        if at <= replica.applied().entry.index || behind > hlc::Config::default().max_offset {
-            return Err(Error::Clock);
-        }
+        let at = first_position(basis, Reached::of(replica.applied()))?;
         let state = first_state(&mut replica, at, prepare)?;
         let timeout = replica.raft().config().election_timeout.as_millis();
         Ok(Self {
@@ -59,6 +54,7 @@ impl FirstFolder {
             limits,
             membership: first_member(replica.roster_config().replication_factor, timeout),
             state,
+            at,
             identity: platform.random(),
         })
     }

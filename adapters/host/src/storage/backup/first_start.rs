@@ -4,7 +4,9 @@
 use super::begin::{Error, Survivor, begun_alone};
 use super::first_folder::{first_state, write_state};
 use super::overlay::Overlay;
-use super::positions::{LONG_AGO, is_from_clock, is_new};
+use super::positions::{
+    Basis, LONG_AGO, Reached, first_position, is_from_clock, is_from_floor, is_new,
+};
 use crate::config::Config;
 use crate::disk::RealDisk;
 use crate::disk::folder::{self, Folder, Identity};
@@ -18,7 +20,7 @@ use quorate::id::Index;
 use quorate::time::{Now, Span};
 
 /// Lets the fencing tokens of a restored or recovered group begin at this time, if its node has never taken part. Call it before each
-/// start of a node. It changes no other data folder. `state` is the empty state of a new group, with the [limits](super::limits_of)
+/// start of a node. It changes no other data folder, and none that has got a floor. `state` is the empty state of a new group, with the [limits](super::limits_of)
 /// of the folder.
 ///
 /// # Errors
@@ -35,26 +37,27 @@ pub fn begin_now<S: Service + Mergeable>(config: &Config, state: S, now: Now) ->
     {
         return Ok(());
     }
-    // The start says what is wrong with a folder or a clock. A survivor takes the lock only if its file exists.
+    // The start says what is wrong with a folder. A survivor takes the lock only if its file exists.
     drop(folder::lock(data, ""));
-    let (Ok(survivor), Some(wall)) = (Survivor::open(config, state, now), now.wall) else {
-        return Ok(());
-    };
+    let Ok(survivor) = Survivor::open(config, state, now) else { return Ok(()) };
     // Without the lock, another start could grant a lease between this check and the write.
     let Survivor { mut replica, lock: Some(_lock), .. } = survivor else { return Ok(()) };
-    let (began, at) = (replica.raft().log().last().index, Index::new(wall.as_micros()));
-    if !is_new(&replica) || at <= began {
+    let began = replica.raft().log().last().index;
+    if !is_new(&replica) || is_from_floor(began) {
         return Ok(());
     }
+    let Ok(at) = first_position(Basis::Clock(now.wall), Reached::of(replica.applied())) else {
+        return Ok(());
+    };
     let state = first_state(&mut replica, at, |_| Ok(()))?;
     let identity = Identity { group: config.group.id, node: config.node.id };
     let disk = RealDisk::open(data).map_err(folder::Error::from)?;
     write_state(&Os, (&mut Folder::open_at(data.clone(), disk, identity, 0)?, data), &state)?;
-    let passed = Span::micros(at.number() - began.number());
+    let passed = Span::micros(at.number().saturating_sub(began.number()));
     if passed > LONG_AGO {
         let line = format!(
             "by this clock, {} was restored or recovered {} ago; its fencing tokens begin now, so if the clock is ahead, a later \
-             restore gives lower ones",
+             restore needs --tokens-above",
             data.display(),
             readable(passed)
         );

@@ -36,12 +36,12 @@ pub enum OpenError {
     Groups(String),
     /// The node's database cannot be used.
     Database(crate::service::database::Error),
-    /// The clock is behind the newest entry of the log.
+    /// Earlier releases refused a wall clock that was behind the log. No start returns this.
     Clock {
         /// By how much.
         behind: Span,
     },
-    /// The group was restored, recovered or first started by a clock that was ahead of the present one, and has given no token yet.
+    /// Earlier releases refused a first start with positions ahead of the wall clock. No start returns this.
     Positions {
         /// The data folder.
         folder: PathBuf,

@@ -12,7 +12,6 @@ use crate::logging::{Level, Line};
 use crate::observer::recording::{Head, Recorder};
 use crate::service::{Service, rules};
 use crate::storage::backup::positions;
-use crate::storage::clock_file::{Boot, ClockWatch};
 use crate::storage::platform::{Os, Platform};
 use crate::storage::{files, group_file};
 use crate::wire::protocol::LogWrite;
@@ -76,18 +75,11 @@ fn open_to_run<S: Service>(
     (disks, accept_copy): (Disks<RealDisk>, bool),
     state: S,
     now: Now,
-    mut recorder: Option<&mut Recorder>,
+    recorder: Option<&mut Recorder>,
 ) -> Result<(Replica<S>, Store), OpenError> {
     let data = &config.node.data;
-    let (mut replica, store) = open_on(config, disks, state, now, recorder.as_deref_mut())?;
-    positions::check(&replica, now, data)?;
-    let boot = Boot::of(&Os, now).filter(|_| S::MEASURES_TIME);
-    let mut clock = ClockWatch::open(&Os, data, boot, now);
-    clock.tell(now, &mut replica, recorder);
-    if let Some(reading) = clock.follow(now) {
-        let written = Os.open(data).and_then(|disk| reading.write(&disk));
-        written.map_err(|error| OpenError::Folder(error.into()))?;
-    }
+    let (replica, store) = open_on(config, disks, state, now, recorder)?;
+    positions::warn(&replica, now, data);
     // A copy opens. The record of the group keeps its node from voting.
     origin::check(data, accept_copy);
     Ok((replica, store))
@@ -137,12 +129,12 @@ pub fn open_on<S: Service, D: Disk>(
     config: &Config,
     disks: Disks<D>,
     state: S,
-    now: Now,
+    _now: Now,
     recorder: Option<&mut Recorder>,
 ) -> Result<(Replica<S>, Store<D>), OpenError> {
     let settings = (disks.limits, disks.seed);
     let (mut store, contents) = Store::read::<LogWrite<S::Command>>(config, disks)?;
-    let replica = recover(config, &mut store, contents, settings, state, now, recorder)?;
+    let replica = recover(config, &mut store, contents, settings, state, recorder)?;
     Ok((replica, store))
 }
 
@@ -153,7 +145,6 @@ fn recover<S: Service, D: Disk>(
     contents: Contents<LogWrite<S::Command>>,
     (limits, seed): (Limits, u64),
     state: S,
-    now: Now,
     mut recorder: Option<&mut Recorder>,
 ) -> Result<Replica<S>, OpenError> {
     let membership = store.folder.membership().ok_or(OpenError::NotJoined)?;
@@ -161,7 +152,6 @@ fn recover<S: Service, D: Disk>(
     let named = snapshot.as_ref().map(|(snapshot, bytes)| (*snapshot, &bytes[..]));
     let mut setup = replica_config(config, membership, limits, seed);
     setup.raft.boot = boot;
-    let max_offset = setup.clock.max_offset;
     if let Some(recorder) = &mut recorder {
         recorder.head(head_of::<S>(config, &setup), named);
     }
@@ -173,9 +163,6 @@ fn recover<S: Service, D: Disk>(
             recorder.write(&write, &entries);
         }
         replica.replay(&write, &entries).map_err(OpenError::Recover)?;
-    }
-    if let Some(behind) = replica.clock().ahead_by(now).filter(|ahead| *ahead > max_offset) {
-        return Err(OpenError::Clock { behind });
     }
     store.book.follow(&replica, true);
     if let Some(recorder) = recorder {
@@ -198,7 +185,6 @@ pub(crate) fn open_among_liars<S: Service, P: Platform>(
     platform: &P,
     (config, seat): (&Config, Option<(Slot, Index)>),
     state: S,
-    now: Now,
 ) -> Result<AmongLiars<S, P::Disk>, OpenError> {
     let disks = disks_at(platform, (config, seat), None)?;
     let (limits, seed) = (disks.limits, disks.seed);
@@ -219,7 +205,7 @@ pub(crate) fn open_among_liars<S: Service, P: Platform>(
         }
         None => None,
     };
-    let replica = recover(config, &mut store, contents, (limits, seed), state, now, None)?;
+    let replica = recover(config, &mut store, contents, (limits, seed), state, None)?;
     let newest = newest.filter(|it| Some(it.0) != base).map(|it| it.1);
     Ok(AmongLiars { replica, store, newest })
 }

@@ -62,8 +62,7 @@ fn a_step_that_panics_is_the_last_of_its_recording() {
     let bytes = tape.bytes();
     assert!(matches!(Replay::open(&bytes[..], table()), Err(Error::OtherKind { .. })));
     let mut replay = Replay::open(&bytes[..], Superstitious::default()).unwrap();
-    // This state measures no time, so no record speaks of the wall clock.
-    let mut steps = records(&bytes).len() - (FRONT - 1);
+    let mut steps = records(&bytes).len() - FRONT;
     while steps > 1 {
         assert!(replay.next().unwrap().is_some_and(|step| step.recorded.is_some()));
         steps -= 1;

@@ -60,8 +60,8 @@ fn framed(contents: impl IntoIterator<Item = Vec<u8>>) -> Vec<u8> {
     bytes
 }
 
-/// The records before the first step of a node with an empty disk. The last one says since when its wall clock was not set.
-const FRONT: usize = 3;
+/// The records before the first step of a node with an empty disk.
+const FRONT: usize = 2;
 
 #[test]
 fn a_recording_replays_exactly() {
@@ -168,7 +168,7 @@ fn a_truncated_recording_replays_up_to_its_last_complete_record() {
     let bytes = recording();
     let ends: Vec<_> =
         records(&bytes).iter().map(|(at, content)| at + 12 + content.len()).collect();
-    let begins = ends[FRONT - 2];
+    let begins = ends[FRONT - 1];
     for length in 0..=bytes.len() {
         let whole = ends.iter().filter(|end| **end <= length).count();
         match replay(&bytes[..length]) {

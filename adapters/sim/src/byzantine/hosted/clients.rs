@@ -5,7 +5,7 @@ use super::super::SECOND;
 use super::super::options::Lie;
 use super::super::oracle::{Verdict, broken};
 use super::group::HostedGroup;
-use super::oracle::{Oracle, command};
+use super::oracle::{Dated, Oracle, command};
 use crate::swarm::hash::fold;
 use crate::world::Clocks;
 use quorate::Machine;
@@ -166,10 +166,14 @@ impl HostedGroup {
             return broken("H7", format!("{what:x} was not answered"));
         };
         let max_offset = self.configs[0].machine(0).max_offset.as_micros();
-        Oracle::dates(
-            answer.at.stamp,
-            Clocks::civil(client.sent_at) - max_offset..=Clocks::civil(self.world.now),
-        )?;
+        let (sent, now) = (Clocks::civil(client.sent_at), Clocks::civil(self.world.now));
+        if self.rules.is_some() {
+            let is_command = matches!(asked, Some((Kind::Command, _)));
+            let dated = Dated { stamp: answer.at.stamp, sent, answered: now, is_command };
+            self.oracle.measures(dated, 2 * max_offset)?;
+        } else {
+            Oracle::dates(answer.at.stamp, sent - max_offset..=now)?;
+        }
         self.world.hash = fold(self.world.hash, &(self.world.now, at, &answer.answer));
         match (Answered::<u64, u64>::from_bytes(&answer.answer), asked) {
             (Some(Answered::Done(position)), Some((Kind::Command, _))) => {

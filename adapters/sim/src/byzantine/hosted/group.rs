@@ -15,6 +15,7 @@ use crate::swarm::hash::fold;
 use crate::world::{Clocks, Delay, Network, Next, Timer, World};
 use quorate::event::Event;
 use quorate::id::{GroupId, Index, Members, Slot};
+use quorate::rules::RulesNumber;
 use quorate::time::{Now, Span};
 use quorate_host::config::council::{self, Config};
 use quorate_host::group::council::{Effect, Member, Packet, check};
@@ -74,6 +75,8 @@ pub(super) struct HostedGroup {
     /// The members to which liars send the second version of a message.
     pub(super) fooled: Members,
     misdating: i64,
+    /// The rules of the journal.
+    pub(super) rules: Option<RulesNumber>,
     pub(super) dead: Option<Slot>,
     /// A sample of all packets that were ever sent, with their senders.
     pub(super) sent_packets: Vec<(Slot, Arc<Packet>)>,
@@ -138,6 +141,7 @@ impl HostedGroup {
             signatures: Signatures::default(),
             fooled: Members::from_bits(world.rng.draw() as u32),
             misdating: MISDATINGS[(seed % MISDATINGS.len() as u64) as usize],
+            rules: (seed % 7 >= 4).then_some(RulesNumber::NEWEST),
             dead: None,
             sent_packets: Vec::new(),
             clients: clients(members),
@@ -181,7 +185,8 @@ impl HostedGroup {
         }
         let (slot, config) = (process.slot, &self.configs[process.slot.position()]);
         let disks = (process.log.clone(), process.states.clone());
-        let opened = open_with_segments(config, keys_of(slot), disks, SEGMENT, Journal::default());
+        let journal = Journal { commands: Vec::new(), rules: self.rules };
+        let opened = open_with_segments(config, keys_of(slot), disks, SEGMENT, journal);
         let (member, store) = match opened {
             Ok(opened) => opened,
             Err(why) => return broken("H5", format!("{slot} cannot restart: {why}")),
@@ -300,7 +305,7 @@ impl HostedGroup {
         let said = vault.view_change(slot).map(|it| it.change.what.view).filter(|_| left.is_some());
         let (left, said) = (left.unwrap_or_default(), said.unwrap_or_default());
         Oracle::rests(slot, (pbft.stable().checkpoint.index, left), (proved, said))?;
-        let journal = &council.state().0;
+        let journal = &council.state().commands;
         let from = if process.checked > journal.len() { 0 } else { process.checked };
         process.checked = journal.len();
         if from < journal.len() {

@@ -2,12 +2,18 @@
 //! took effect, so that every difference between members is visible.
 
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
+use quorate::hlc::Stamp;
+use quorate::rules::RulesNumber;
 use quorate::{Position, StateMachine};
 use quorate_host::service::Service;
 
 /// The commands, in order.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-pub(super) struct Journal(pub(super) Vec<u64>);
+pub(super) struct Journal {
+    pub(super) commands: Vec<u64>,
+    /// With the newest rules, the members take their timestamps from steady clocks. Without a number, they use their wall clocks.
+    pub(super) rules: Option<RulesNumber>,
+}
 
 impl StateMachine for Journal {
     type Command = u64;
@@ -16,12 +22,21 @@ impl StateMachine for Journal {
     const MEASURES_TIME: bool = true;
 
     fn apply(&mut self, _: Position, command: &u64) -> u64 {
-        self.0.push(*command);
-        self.0.len() as u64
+        self.commands.push(*command);
+        self.commands.len() as u64
+    }
+
+    fn rules_number(&self) -> Option<RulesNumber> {
+        self.rules
+    }
+
+    /// From its first command on, the journal measures something that never ends.
+    fn due(&self) -> Option<(Stamp, u64)> {
+        self.commands.first().map(|_| (Stamp::MAX, 0))
     }
 
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        self.0.iter().try_for_each(|it| it.encode(sink))
+        self.commands.iter().try_for_each(|it| it.encode(sink))
     }
 
     fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
@@ -29,7 +44,7 @@ impl StateMachine for Journal {
         while !bytes.is_empty() {
             commands.push(u64::decode(&mut bytes)?);
         }
-        self.0 = commands;
+        self.commands = commands;
         Ok(())
     }
 }
@@ -40,6 +55,6 @@ impl Service for Journal {
     type Answer = u64;
 
     fn answer(&self, (): &()) -> u64 {
-        self.0.len() as u64
+        self.commands.len() as u64
     }
 }

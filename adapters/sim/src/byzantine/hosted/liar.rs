@@ -6,6 +6,8 @@ use super::super::coverage::Mark;
 use super::super::options::Lie;
 use super::super::oracle::Verdict;
 use super::group::HostedGroup;
+use crate::world::Clocks;
+use quorate::__private::sandbox::false_time;
 use quorate::id::{Digest, Index, Members, Slot, View};
 use quorate::pbft::{Claims, Message, Phase, Stable, Status, Value, ViewChange, Vote};
 use quorate_host::group::council::{Asked, Packet};
@@ -241,7 +243,18 @@ impl HostedGroup {
             _ => Digest::NULL,
         };
         let far = 1 + self.world.rng.below(40);
-        let said = match self.world.rng.below(3) {
+        let said = match self.world.rng.below(3 + u64::from(self.rules.is_some())) {
+            // A status of the highest view tells the time.
+            3 => Message::Status(Status {
+                view: View::new(u64::MAX),
+                is_active: self.world.rng.below(2) == 0,
+                changes: Members::NONE,
+                stable: Index::new(false_time(Clocks::civil(self.world.now), &mut |it| {
+                    self.world.rng.below(it)
+                })),
+                committed: index.plus(far),
+                prepared: index.plus(far),
+            }),
             0 => Message::Status(Status {
                 view: View::new(self.world.rng.below(view.number() + 3)),
                 is_active: self.world.rng.below(2) == 0,

@@ -15,7 +15,7 @@
 //! | H6 | no member stores more signatures, payloads and states than the documented limits |
 //! | H7 | after all faults except the liars have ended, every request of a correct client is answered and all correct members catch up, within 400 s |
 //! | H8 | a member can prove its stable checkpoint and its view-change message |
-//! | H9 | the stamp of an answered request is at most `max_offset` before it was sent, and not after its answer; so no lease ends early |
+//! | H9 | the stamp of an answered request is at most `max_offset` before it was sent, and not after its answer. With steady clocks, in three of seven runs: from a command to a later request, stamps count at most twice `max_offset` more than has passed. So no lease ends early |
 //!
 //! The clocks of correct members are right here, and links are cut only in both directions. The other runs test the
 //! rest.

@@ -18,6 +18,26 @@ pub(super) struct Oracle {
     /// The requests that took effect, in any of their variants.
     done: SortedSet<u64>,
     states: SortedMap<Index, Checkpoint>,
+    dated: Vec<Dated>,
+}
+
+/// An answered request, with its times on a right wall clock in microseconds.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Dated {
+    pub(super) stamp: Stamp,
+    pub(super) sent: u64,
+    pub(super) answered: u64,
+    pub(super) is_command: bool,
+}
+
+impl Dated {
+    /// By how many microseconds a lease of this command would have been too short at a later request. A holder allows for one part in a
+    /// thousand, and timestamps are rounded.
+    fn shortened_at(&self, later: &Self) -> u64 {
+        let passed = later.answered.saturating_sub(self.sent);
+        let counted = if self.is_command { later.stamp.since(self.stamp).as_micros() } else { 0 };
+        counted.saturating_sub(passed + passed / 1_000 + 2_000)
+    }
 }
 
 /// Builds a command from its client, the number of the request, and the variant if the client is
@@ -97,6 +117,18 @@ impl Oracle {
             "H9",
             format!("a request has the stamp {} ms, not {least} to {most}", stamp.millis()),
         )
+    }
+
+    /// H9 with steady clocks: checks the stamp of an answer against those of all earlier answers. `slack` is in microseconds.
+    pub(super) fn measures(&mut self, new: Dated, slack: u64) -> Verdict {
+        Self::dates(new.stamp, 0..=new.answered + slack)?;
+        let shortened = self.dated.iter().map(|it| it.shortened_at(&new).max(new.shortened_at(it)));
+        let most = shortened.max().unwrap_or(0);
+        self.dated.push(new);
+        if most <= slack {
+            return Ok(());
+        }
+        broken("H9", format!("the stamps of two requests count {most} µs more than has passed"))
     }
 
     /// H4: checks that a correct member has reported every contradiction that it has detected, with

@@ -5,13 +5,13 @@
 use super::ledger::Ledger;
 use crate::explore::Broken;
 use quorate::group::{Charter, Decree, Fetch, Group, Input, Mode, Output, Segment};
-use quorate::id::{Index, Members, Slot, Term};
+use quorate::id::{EntryId, Index, Members, Slot, Term};
 use quorate::limits::{Limits, SERVER};
 use quorate::membership::roster;
 use quorate::raft::{Config, Message, Pace, Peer, Raft, Write};
 use quorate::replica::{self, Entry, Header, Replica, Request};
 use quorate::rules::RulesNumber;
-use quorate::time::{Instant, Now, Wall};
+use quorate::time::{Instant, Now, Span, Wall};
 use quorate::{Machine as _, hlc};
 use quorate_host::signing::LogHash;
 use std::hash::{Hash, Hasher};
@@ -27,6 +27,8 @@ pub(super) const CLIENT: quorate::id::ClientId = quorate::id::ClientId::new(1);
 /// leaders expire, but no member loses its patience with the epoch.
 const START: Instant = Instant::from_micros(0);
 const LATER: Instant = Instant::from_micros(1_000_000);
+/// Far longer than a path lasts, so that no entry moves a steady clock, and timestamps follow the wall clock.
+const MAX_OFFSET: Span = Span::secs(86_400);
 /// Civil time in epoch 0.
 const CIVIL: Wall = Wall::from_micros(1_000_000_000_000);
 /// Civil time for members that have left epoch 0: a millisecond later, so that all members report the same
@@ -159,6 +161,10 @@ fn timeless(group: &Machine) -> Vec<u8> {
     content
 }
 
+const fn is_word(header: &Header) -> bool {
+    matches!(header.message, Message::Conflict { term: Term::ZERO, .. })
+}
+
 /// The state of the log as a series of writes.
 fn image(group: &Machine) -> Vec<Record> {
     group.replica().image().map(|write| record(group, write)).collect()
@@ -193,7 +199,7 @@ impl Member {
         // and those are lost in the crash.
         let raft = Config::lan(me, everyone(), 1);
         let raft = Config { promotion_lag: None, limits: limits(), ..raft };
-        let clock = hlc::Config::default();
+        let clock = hlc::Config { max_offset: MAX_OFFSET, ..hlc::Config::default() };
         let config = replica::Config { raft, clock, roster: roster::Config::default() };
         let mut replica =
             Replica::new(config, Ledger::default()).expect("the configuration is valid");
@@ -205,7 +211,24 @@ impl Member {
         let mut member = Self { group, rules, asks, has_ticked, has_reported, content };
         let now = Now::both(START, member.now().wall.unwrap_or(CIVIL));
         member.perform(now, Input::Charter(&founded(rules)), None, effects);
+        member.tell_time(now, member.raft().log().last(), effects);
+        // The member keeps the last words. They must not tell which log it had at its start.
+        member.tell_time(now, EntryId::ZERO, effects);
         member
+    }
+
+    /// Gives this member the words of all others, whose logs end with `last`. The search has no words in flight: they would multiply
+    /// its states, and its laws are not about time.
+    fn tell_time(&mut self, now: Now, last: EntryId, effects: &mut Effects) {
+        let round = CIVIL.as_micros() + MAX_OFFSET.as_micros();
+        let message =
+            Message::Conflict { term: Term::ZERO, rejected: Index::ZERO, hint: last, round };
+        let header = Header { message, early: false, bare: true };
+        let to = self.me();
+        for from in everyone().without(to).iter() {
+            let word = Envelope { from, to, header, entries: Vec::new() };
+            self.perform(now, word.input(), None, effects);
+        }
     }
 
     /// Lets all earlier promises and timers expire. From now on, the clock stands still.
@@ -371,7 +394,7 @@ impl Member {
                 Output::Replica(replica::Output::Persist { receipt, write }) => {
                     writes.push((receipt, record(&self.group, write)));
                 }
-                Output::Replica(replica::Output::Send { to, header }) => {
+                Output::Replica(replica::Output::Send { to, header }) if !is_word(&header) => {
                     let entries: Vec<_> =
                         self.group.replica().entries_of(&header).cloned().collect();
                     let from = self.me();

@@ -21,6 +21,9 @@ const MOST_BATCHES: u64 = 96;
 /// The limit of the state in such a run. The data of [`Deployment::reach_limit`] fit it.
 pub(in crate::nodes) const LOW_LIMIT: usize = 160 << 10;
 
+/// In how many election timeouts each node has applied the texts that fill the state.
+const CATCH_UP: u64 = 50;
+
 /// Each takes two entries, and a log has 256.
 const IDLE_DELETIONS: u64 = 130;
 
@@ -104,8 +107,11 @@ impl Deployment {
         }
         self.world.log(|| format!("the state is above its limit after {texts} texts"));
         if self.settings.kind.is_hybrid() {
+            // Only the node that is asked decides, and one that lags has not seen the size yet.
+            self.sleep(CATCH_UP * self.settings.election)?;
             self.sign_and_wait(long_text(texts))?;
-            ensure(self.read_text(&format!("text {texts}"))?.is_empty(), "N13", || {
+            let is_refused = self.read_text(&format!("text {texts}"))?.is_empty();
+            ensure(is_refused, "N13", || {
                 "the group takes a long critical command above its limit".to_owned()
             })?;
         }

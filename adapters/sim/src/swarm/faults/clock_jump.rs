@@ -12,17 +12,14 @@ use crate::swarm::oracle::Verdict;
 const BY: i64 = 3_600_000_000;
 
 /// How far a clock that is this far ahead was set forward by this fault. The rest is its own error.
-pub(crate) const fn forward(ahead: i64) -> i64 {
+const fn forward(ahead: i64) -> i64 {
     (ahead + BY / 2).div_euclid(BY) * BY
 }
 
 impl<H: Hosted> Schedule<H> {
-    /// Whether this fault is due. It happens once, in half of the runs in which no other fault makes a leader
-    /// count another time than the group.
+    /// Whether this fault is due. It happens once, in half of the runs.
     pub(crate) fn is_time_to_set_forward(&self) -> bool {
-        let options = &self.options;
-        let has_others = options.monotonic + options.wild + options.clockless > 0;
-        !has_others && self.world.forward() == 0 && fold(self.seed, &"forward").is_multiple_of(2)
+        self.world.forward() == 0 && fold(self.seed, &"forward").is_multiple_of(2)
     }
 
     pub(crate) fn set_all_forward(&mut self) -> Verdict {

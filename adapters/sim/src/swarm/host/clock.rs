@@ -68,6 +68,11 @@ impl Clocks {
         Some(self.since + scale(total, 1_000_000, self.rate) + 1)
     }
 
+    /// How much the monotonic clock gains in this simulated time, rounded up.
+    pub(crate) const fn gain_in(&self, span: u64) -> u64 {
+        span.saturating_mul(self.rate.saturating_sub(1_000_000)).div_ceil(1_000_000)
+    }
+
     /// Changes the speed of the monotonic clock. One million is the right speed.
     pub fn run_at(&mut self, at: u64, rate: u64) {
         (self.shown, self.since, self.rate) = (self.mono(at), at, rate);

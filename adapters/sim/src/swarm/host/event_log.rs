@@ -6,7 +6,9 @@ use crate::raft::{Packet as Shown, Record};
 use crate::swarm::action::PacketId;
 use crate::swarm::oracle::Glance;
 use crate::trace::{Moment, What as Shape};
-use quorate::replica::Output;
+use quorate::id::Term;
+use quorate::raft::Message;
+use quorate::replica::{Header, Output};
 
 /// The lane of faults that concern the whole group. No member or client has it, and a diagram draws
 /// such a fault across all lanes.
@@ -63,6 +65,15 @@ pub(crate) const fn name(id: PacketId) -> u64 {
 
 pub(crate) fn shown<E>(content: &Content<E>) -> String {
     match content {
+        Content::Member(
+            Header {
+                message: Message::Conflict { term: Term::ZERO, hint, round, .. }, early, ..
+            },
+            ..,
+        ) => {
+            let question = if *early { ", and yours?" } else { "" };
+            format!("my time is {round} µs after {hint}{question}")
+        }
         Content::Member(header, entries, _) => {
             let early = if header.early { " (too early)" } else { "" };
             format!("{}{early} [{}]", Shown(header.message), entries.len())

@@ -13,7 +13,6 @@ use super::store::{Found, Kept, Owner, Store, Task};
 use crate::swarm::action::{Act, Action, PacketId};
 use crate::swarm::counts::Counts;
 use crate::swarm::coverage::{Mark, Marks};
-use crate::swarm::faults::clock_jump::forward;
 use crate::swarm::hash::fold;
 use crate::swarm::oracle::{Change, RaftOracle, Reference, Verdict, Violation, ensure, founder_at};
 use crate::swarm::states::{Mismatch, StateLog};
@@ -25,10 +24,13 @@ use quorate::lease::{Fence, Name, Token};
 use quorate::raft::{Read, Write};
 use quorate::replica::Header;
 use quorate::rng::Rng;
-use quorate::time::Wall;
+use quorate::time::{Span, Wall};
 use quorate_host::sorted::SortedMap;
 use std::collections::VecDeque;
 use std::rc::Rc;
+
+/// Up to this speed of a member's monotonic clock, in millionths, the guard time covers the drift.
+const FASTEST_RATE: u64 = 1_002_100;
 
 /// A message in transit.
 #[derive(Clone, Debug)]
@@ -80,8 +82,6 @@ pub struct Member<H> {
     pub lives: u64,
     /// The wall clock at the time of the last crash.
     pub(crate) showed: Option<Wall>,
-    /// How far its wall clock had been set forward when it started: see `clock_jump`.
-    pub(crate) started_forward: i64,
     /// Whether its disk is destroyed or damaged, so that it cannot start again.
     pub is_lost: bool,
     pub(crate) waiting: VecDeque<(Index, Asked)>,
@@ -124,10 +124,12 @@ pub struct SimulatedGroup<H: Hosted> {
     pub counts: Counts,
     /// A hash of all inputs and outputs of the machines.
     pub hash: u64,
-    /// Whether a member was leader whose time was unknown, or behind by more than the group
-    /// tolerates; or which started after all wall clocks were set forward, and so could not notice
-    /// that. Leases may then overlap.
+    /// Whether the monotonic clock of a member has run faster than holders allow for. Leases may
+    /// then overlap. No wall clock is such an excuse.
     pub is_wild: bool,
+    /// How far any clock of a member can be ahead of the simulated time: the most that a wall clock
+    /// has shown, and what monotonic clocks have gained since.
+    pub(crate) lead: Span,
     /// The last member that started an election because its leader transferred leadership to it,
     /// and the term.
     pub(crate) successor: Option<(usize, Term)>,
@@ -166,7 +168,6 @@ impl<H: Hosted> SimulatedGroup<H> {
                 clocks: Clocks::starting_at(1_000_000),
                 lives: 0,
                 showed: None,
-                started_forward: 0,
                 is_lost: !is_seated(slot),
                 waiting: VecDeque::new(),
                 reading: VecDeque::new(),
@@ -197,6 +198,7 @@ impl<H: Hosted> SimulatedGroup<H> {
             counts: Counts::default(),
             hash: setup.seed,
             is_wild: false,
+            lead: Span::ZERO,
             successor: None,
             has_retired: false,
             trace: None,
@@ -250,7 +252,10 @@ impl<H: Hosted> SimulatedGroup<H> {
     /// # Errors
     /// The first violated guarantee.
     pub fn act(&mut self, action: &Action, packet: Option<&Packet<H::Entry>>) -> Verdict {
-        self.now = self.now.max(action.at);
+        let passed = action.at.saturating_sub(self.now);
+        let gained = self.members.iter().map(|it| it.clocks.gain_in(passed)).max();
+        self.lead = self.lead.plus(Span::micros(gained.unwrap_or(0)));
+        self.now += passed;
         (self.number, self.place) = (action.number, 0);
         match action.act {
             Act::Deliver(_) => match packet {
@@ -342,6 +347,7 @@ impl<H: Hosted> SimulatedGroup<H> {
             Act::Rate(lane, rate) => {
                 let at = self.now;
                 self.clocks(lane).run_at(at, rate);
+                self.is_wild |= usize::from(lane) < self.members.len() && rate > FASTEST_RATE;
                 match rate {
                     0 => self.marks.hit(Mark::ClockStalls),
                     1_000_000 => {}
@@ -372,7 +378,6 @@ impl<H: Hosted> SimulatedGroup<H> {
             return Ok(());
         }
         member.lives += 1;
-        member.started_forward = forward(member.clocks.ahead);
         let shows = member.clocks.show(self.now).wall;
         if member.showed.zip(shows).is_some_and(|(before, now)| now < before) {
             self.marks.hit(Mark::ClockBackAtStart);

@@ -17,7 +17,7 @@ use quorate::event::SteppedDown;
 use quorate::raft::{Message, Write};
 use quorate::replica::Output;
 use quorate::rng::Rng;
-use quorate::time::Span;
+use quorate::time::{Span, Wall};
 use quorate::{Event, Refused};
 use std::rc::Rc;
 
@@ -39,17 +39,16 @@ impl<H: Hosted> SimulatedGroup<H> {
         self.said.most = machine.max_outputs();
         self.books.held_back = machine.held_back(now);
         let result = machine.step(now, input, &mut self.said);
-        // The vote that elects a leader can also tell it to hold the time back.
+        // An entry can set the member's clock back.
         self.books.held_back = self.books.held_back.max(machine.held_back(now));
         self.counts.events += 1;
-        // A correct clock differs from the simulated time by at most half the offset.
-        self.is_wild |= machine.raft().leads()
-            && now.wall.is_none_or(|wall| {
-                let right = Clocks::civil(self.now) / 1_000;
-                let tolerated = self.setup.max_offset.as_millis() / 2 + 1;
-                let is_behind = |by: Span| wall.as_millis() + tolerated < right + by.as_millis();
-                is_behind(machine.held_back(now)) || member.started_forward > 0
-            });
+        if machine.raft().leads() && machine.held_back(now) > self.setup.max_offset {
+            self.marks.hit(Mark::ClockRefused);
+        }
+        let right = Clocks::civil(self.now);
+        let ahead = now.wall.map_or(0, |it| it.as_micros().saturating_sub(right));
+        self.lead = self.lead.max(Span::micros(ahead));
+        self.books.fastest = Wall::from_micros(right + self.lead.as_micros());
         self.hash = fold(self.hash, &(slot, now.mono, &self.said.outputs));
         ensure(!self.said.overflowed, "Q2", || format!("n{slot} says too much"))?;
         if let Err(refused) = &result {
@@ -81,7 +80,6 @@ impl<H: Hosted> SimulatedGroup<H> {
                 self.marks.hit(Mark::CommitTwoTerms);
             }
             self.reference.advance::<H>(committed)?;
-            self.check_commit_times(committed.len())?;
         }
         if self.has_retired {
             self.has_retired = false;
@@ -92,21 +90,6 @@ impl<H: Hosted> SimulatedGroup<H> {
         self.encode(slot, before, asked)?;
         self.perform(action, slot);
         Ok(result)
-    }
-
-    /// Checks that the timestamps of newly committed entries are not ahead of every correct clock.
-    pub(crate) fn check_commit_times(&self, count: usize) -> Verdict {
-        let committed = self.books.committed_after(self.reference.at() - count as u64);
-        let offset = self.setup.max_offset.as_micros();
-        let right = Clocks::civil(self.now) + self.forward() as u64;
-        let latest = (right + offset + offset / 2) / 1_000 + 1;
-        for (id, entry) in committed {
-            let millis = H::stamp(entry).map_or(0, quorate::hlc::Stamp::millis);
-            ensure(millis <= latest, "LS6", || {
-                format!("{id} is committed with a stamp {} ms ahead of all clocks", millis - latest)
-            })?;
-        }
-        Ok(())
     }
 
     pub(crate) fn record_events(&mut self, slot: u8) {

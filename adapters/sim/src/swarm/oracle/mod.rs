@@ -21,14 +21,13 @@
 //! | R11 | a read returns every write that was acknowledged before the read began, and agrees with the log |
 //! | R12 | a snapshot equals the state that the log produces up to its boundary |
 //! | D1 | after a crash, a disk returns everything that was durable, and at most some of the writes that followed |
-//! | LS1 | a scope has at most one holder at a time, both in real time and in the time of the log |
+//! | LS1 | a scope has at most one holder at a time, both in real time and in the time of the log, whatever wall clocks show |
 //! | LS2 | fencing tokens increase |
 //! | LS3 | a fence rejects every token below the highest that it has seen |
 //! | LS4 | a holder stops before the lease can be granted to another client |
-//! | LS6 | a leader whose clock is too far ahead for a quorum grants no lease |
 //! | C1 | a later entry has a later timestamp |
-//! | C2 | a timestamp is not behind the clock of the member that creates it |
-//! | C3 | a timestamp is at most the maximal offset ahead of the clock of the member that accepts it |
+//! | C2 | a timestamp is behind the wall clock of its leader only by what the leader reports as held back |
+//! | C3 | a timestamp is at most the maximal offset ahead of the fastest clock that any member has had |
 //! | C5 | a clock falls only to the last timestamp of its log, and continues above that after a restart |
 //! | M3 | a slot is given only to an incarnation that is newer than all others of its node; a removed incarnation does not return |
 //! | M4 | members that applied the same entry have the same roster; every member of the configuration has a slot; a slot is reused only after all members know that it is free |

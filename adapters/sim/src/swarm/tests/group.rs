@@ -117,34 +117,25 @@ fn two_clients_that_hold_a_scope_at_the_same_time_are_detected() {
     let other = Name::new("other").expect("a short name");
     assert_eq!(held_by_another(scope(), false), Err("LS1"));
     assert_eq!(held_by_another(other, false), Ok(()));
-    assert_eq!(held_by_another(scope(), true), Ok(()), "clocks are further apart than agreed");
+    assert_eq!(held_by_another(scope(), true), Ok(()), "a monotonic clock was too fast");
 }
 
 #[test]
-fn leases_may_overlap_only_if_the_clock_of_a_leader_is_behind_or_missing() {
-    let is_excused = |change: fn(&mut SimulatedGroup<Replica<Vault>>)| {
-        let options = super::Options { wild: 1, ..calm() };
-        let mut schedule = Schedule::new(1, options);
+fn leases_may_overlap_only_if_the_monotonic_clock_of_a_member_is_too_fast() {
+    let is_excused = |act: Act| {
+        let mut schedule = Schedule::<Replica<Vault>>::new(1, calm());
         schedule.run(u64::MAX, 500, |_| false).expect("no violation");
-        assert!(schedule.world.leader().is_some());
-        change(&mut schedule.world);
+        schedule.act(act, None, 0).expect("no violation");
         schedule.run(u64::MAX, 1_000, |_| false).expect("no violation");
         schedule.world.is_wild
     };
     const HOUR: i64 = 3_600_000_000;
-    assert!(!is_excused(|_| ()), "a clock that may be wrong is not enough");
-    assert!(!is_excused(|group| group.members[0].clocks.ahead = 100_000));
-    assert!(!is_excused(|group| {
-        let leader = group.leader();
-        let follower = (0..3).find(|slot| Some(*slot) != leader).expect("there are two followers");
-        group.members[follower].clocks.ahead = -HOUR;
-    }));
-    assert!(is_excused(|group| {
-        group.members.iter_mut().for_each(|member| member.clocks.ahead = -HOUR);
-    }));
-    assert!(is_excused(|group| {
-        group.members.iter_mut().for_each(|member| member.clocks.has_wall = false);
-    }));
+    assert!(!is_excused(Act::Step(0, HOUR)));
+    assert!(!is_excused(Act::Step(0, -HOUR)));
+    assert!(!is_excused(Act::Freeze(0, true)));
+    assert!(!is_excused(Act::Rate(0, 500_000)));
+    assert!(!is_excused(Act::Rate(0, 1_002_000)));
+    assert!(is_excused(Act::Rate(0, 1_100_000)));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Lies that violate a guarantee during the faults: D1, E1, L, LS6, Q2, Q4, Q5, R8, R12.
+//! Lies that violate a guarantee during the faults: C3, D1, E1, L, Q2, Q4, Q5, R8, R12.
 
 use super::liar::{Liar, Lie, use_lie};
 use super::{Honest, RaftOnly, assert_caught, calm, plan, report};
@@ -324,14 +324,17 @@ fn a_wrong_reply_about_a_lease_is_detected() {
 }
 
 #[test]
-fn a_quorum_with_wrong_clocks_is_detected() {
-    let with_wrong_clocks = |count: usize| {
+fn timestamps_ahead_of_every_clock_that_the_oracle_knows_are_detected() {
+    let after_wrong_clocks = |is_forgotten: bool| {
         let mut schedule = Schedule::<Replica<Vault>>::new(1, calm());
-        for member in &mut schedule.world.members[..count] {
-            member.clocks.ahead = 1_200_000_000;
+        schedule.world.members.iter_mut().for_each(|it| it.clocks.ahead = 1_200_000_000);
+        schedule.run(u64::MAX, 1_000, |_| false).expect("no violation");
+        schedule.world.members.iter_mut().for_each(|it| it.clocks.ahead = 0);
+        if is_forgotten {
+            schedule.world.lead = quorate::time::Span::ZERO;
         }
-        schedule.run(u64::MAX, 1_500, |_| false).map_err(|violation| violation.oracle)
+        schedule.run(u64::MAX, 2_000, |_| false).map_err(|violation| violation.oracle)
     };
-    assert_eq!(with_wrong_clocks(3), Err("LS6"));
-    assert_eq!(with_wrong_clocks(1), Ok(()));
+    assert_eq!(after_wrong_clocks(false), Ok(()));
+    assert_eq!(after_wrong_clocks(true), Err("C3"));
 }

@@ -6,7 +6,7 @@
 //!   off. A node that starts asks the others which groups were restored, and then runs no former replica. If too few answer within two seconds,
 //!   it runs all its replicas until they do. So do not start such nodes where they reach each other and not the rest, or with a program without rules 7.
 //! - **Leases.** The command names those in the state. Their holders may have renewed them since, and others may hold later ones. The group
-//!   knows neither, and may grant such a lease again. Its fencing tokens begin at the time of the operator's clock, so they rise if that is right.
+//!   knows neither, and may grant such a lease again. Its fencing tokens begin above those of all former lives, whatever the operator's wall clock shows.
 //!   Its time goes on from that of the state, so those leases last longer. No warning or metric blames a clock for that.
 //! - **Lost** are all later commands, and the changes of clients that were made with `--group`. The group signs under new numbers, so no former
 //!   message or request counts.
@@ -21,6 +21,7 @@ use crate::group::hybrid_cluster::annex::{Amendment, Life, STATES};
 use crate::group::hybrid_cluster::directory::{Answer, DIRECTORY, Directory, Placement, Query};
 use crate::service::Service;
 use crate::signing::{MOST_COMMAND, state_digest};
+use crate::storage::backup::{Basis, Reached, first_position};
 use quorate::client::broadcast::Kind;
 use quorate::codec::Codec;
 use quorate::id::{Digest, GroupId, Index, Members, NodeId};
@@ -187,11 +188,15 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
         ))
     }
 
-    /// Where the next log of the group begins: at the present time, so that its fencing tokens are above all earlier ones.
-    pub(crate) fn position(&self, lost: &Lost) -> Result<Index, Failure> {
-        let at = self.transport.now().wall.map(|it| Index::new(it.as_micros()));
-        let why = "this machine's clock is before an earlier restore, so fencing tokens would not rise; set the clock";
-        at.filter(|it| *it > lost.floor).map_or_else(|| refused(why), Ok)
+    /// Where the next log of the group begins, whose state has `applied` so much. Its fencing tokens are above all earlier ones.
+    pub(crate) fn position(
+        &self,
+        lost: &Lost,
+        applied: quorate::Position,
+    ) -> Result<Index, Failure> {
+        let reached = Reached { index: applied.entry.index.max(lost.floor), stamp: applied.stamp };
+        first_position(Basis::Directory(self.transport.now().wall), reached)
+            .or_else(|why| refused(why.to_string()))
     }
 
     /// Gives the directory the first state, and ends the former life. Returns the group in the new one.

@@ -7,7 +7,7 @@
 //! 2. The new placement keeps no replica of an earlier epoch, so the [rules of epochs](super::map::placement) shut all of them out.
 //! 3. A node stores one state for one epoch, and the directory takes the wish only in that epoch, so at most one state wins.
 //! 4. The placement lists no founders, so a node that lacks the state never begins the group empty (`Placement::refounded`).
-//! 5. Positions and terms begin at the present time, so tokens rise and no former log looks newer (`anew::refounded`).
+//! 5. Positions and terms begin above all former ones, so tokens rise and no former log looks newer (`anew::refounded`).
 //! 6. A node that knows its map to be outdated serves no client, so a returning replica grants nothing (`View::lacks_placements`).
 //! 7. The founder takes no write while it lacks a second voter, so its death loses nothing new (`lacks_partner`).
 //!
@@ -17,8 +17,9 @@
 //!   To use the replica of a stopped node, run `quorate recover --into FOLDER` there, and restore the file of the group.
 //! - The group begins with one replica. If it should have more, it takes no write until a second one votes. The command returns when the group
 //!   has its replicas, as far as enough nodes run. Its clients need no restart.
-//! - The clock of the founder must agree with those of most nodes that run. If no replica has survived, none can tell whether the clocks were
-//!   set, so the leases of the backup get the time that they had left in it.
+//! - The positions begin at the founder's wall clock if most nodes that run agree with it, and it has passed the former ones. Otherwise they
+//!   begin far above those.
+//! - The leases get the time that they had left in the state.
 
 pub(crate) mod protocol;
 
@@ -61,7 +62,7 @@ struct Staged {
     attempt: Attempt,
     at: Index,
     beginning: anew::Beginning,
-    /// Whether the wall clock was set forward, or no former replica can tell. The group then counts no time since its state was written.
+    /// Always true. Version 0.1.2 reads it from the stored form, and then counts no time since the state was written.
     is_held_back: bool,
 }
 
@@ -218,16 +219,10 @@ impl<S: Service> Driver<S> {
         let me = self.view.me;
         let backup = Backup::from_bytes(&file).map_err(|why| format!("the backup {why}"))?;
         let running = self.view.nodes().into_iter().filter(|it| self.runs(*it)).count();
-        if !self.clocks.is_shared_by_most(running) {
-            return Err(format!(
-                "the clock of node {me} differs from the others; correct the wrong one first"
-            ));
-        }
-        let begun = anew::refounded(&backup, (self.settings.state)(), above, self.now);
+        let wall = self.now.wall.filter(|_| self.clocks.is_shared_by_most(running));
+        let begun = anew::refounded(&backup, (self.settings.state)(), above, wall);
         let (at, beginning) = begun.map_err(|why| format!("node {me}: {why}"))?;
-        let former = self.node.group(group).filter(|it| it.raft().log().last().index > Index::ZERO);
-        let is_held_back = former.is_none_or(|it| it.held_back(self.now) > Span::ZERO);
-        let staged = Staged { group, attempt, at, beginning, is_held_back };
+        let staged = Staged { group, attempt, at, beginning, is_held_back: true };
         self.store_aside(KEY, (true, 0), postcard::to_stdvec(&staged).unwrap_or_default(), io);
         (self.refounding.staged, self.refounding.is_copied) = (Some(staged), false);
         Ok(Some(at))
@@ -240,8 +235,7 @@ impl<S: Service> Driver<S> {
         let placed = |group| Some((group, map?.groups.get(&group)?, &map?.membership));
         let is_over =
             |it: &mut Staged| placed(it.group).is_none_or(|now| now.1.epoch > it.attempt.epoch);
-        let Some(Staged { group, at, beginning: (snapshot, record), is_held_back, .. }) =
-            staged.take_if(is_over)
+        let Some(Staged { group, at, beginning: (snapshot, record), .. }) = staged.take_if(is_over)
         else {
             return;
         };
@@ -254,8 +248,6 @@ impl<S: Service> Driver<S> {
             let image =
                 Image { snapshot: Some(snapshot), records: vec![record], ..Image::default() };
             let _ = self.node.close(group);
-            self.settings.steady_since =
-                self.now.wall.filter(|_| is_held_back).map(|it| (self.now, it));
             let line = match self.settings.open_placed(&mut self.node, placed, image) {
                 Ok(()) => {
                     Line::new(Level::Info, format!("group {group} begins anew at entry {at}"))
@@ -264,7 +256,6 @@ impl<S: Service> Driver<S> {
                     Line::new(Level::Error, format!("group {group} cannot be opened: {why}"))
                 }
             };
-            self.settings.steady_since = None;
             io.log(&line.by(self.view.me));
         }
         self.store_aside(KEY, (true, 0), Vec::new(), io);

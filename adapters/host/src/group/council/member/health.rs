@@ -73,7 +73,7 @@ impl<S: Service> Member<S> {
     pub fn check(&mut self, now: Now, effects: &mut Vec<Effect>) -> MemberStatus {
         let disk = self.health.probe.as_mut().map(|it| it.check(now.mono)).unwrap_or_default();
         let quorum = self.check_quorum(now.mono, effects);
-        self.status().checked(disk.and(quorum))
+        self.status_at(now).checked(disk.and(quorum))
     }
 
     fn check_quorum(&mut self, now: Instant, effects: &mut Vec<Effect>) -> Readiness {

@@ -79,7 +79,7 @@ impl<S: Service> Member<S> {
         {
             // Also before this member takes part. A question that was forwarded is none.
             if !self.core.others().contains(from) {
-                let status = self.status_text();
+                let status = self.status_text(now);
                 effects.extend(self.host.replies.at_once(
                     now,
                     self.core.council(),

@@ -1,6 +1,7 @@
 //! The core's [`CouncilMember`] with our keys, packets and records.
 
 mod application;
+mod clock;
 mod effects;
 mod health;
 mod input;
@@ -88,6 +89,7 @@ pub struct Member<S: Service> {
     mismatches: Vec<Line>,
     dropped: application::Dropped,
     health: health::Health,
+    wall: clock::Comparison,
     /// How long writes take.
     syncs: Arc<Durations>,
 }
@@ -121,6 +123,7 @@ impl<S: Service> Member<S> {
             mismatches: Vec::new(),
             dropped: application::Dropped::default(),
             health: health::Health::default(),
+            wall: clock::Comparison::default(),
             syncs,
         }
     }

@@ -33,9 +33,8 @@ use crate::wire::generation::generation_of;
 use quorate::__private::wiring::Wiring;
 use quorate::codec::Codec;
 use quorate::group::{Decree, Group, Input, client_of};
-use quorate::hlc::Stamp;
 use quorate::id::{ClientId, GroupId, Index, Members, Slot};
-use quorate::time::{Instant, Now, Span};
+use quorate::time::{Instant, Now};
 use quorate::{Event, pbft};
 use std::sync::Arc;
 
@@ -379,9 +378,6 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             accused: self.council.accused(),
             rules: self.council.rules().unwrap_or_default(),
             costs: self.council.costs(),
-            ahead: now.wall.map_or(Span::ZERO, |it| {
-                council.at().stamp.since(Stamp::at_millis(it.as_millis()))
-            }),
         };
         self.node.step_core(|core, _| core.inner_mut().note_council(view));
     }

@@ -55,7 +55,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         inbox: &mut Inbox<S>,
     ) -> Result<Option<bool>, Stopped> {
         let Some(Steady { deadline, known }) = self.steady else { return Ok(None) };
-        debug_assert!(self.is_settled() && deadline == self.council.deadline());
+        debug_assert_eq!(deadline, self.council.deadline());
+        debug_assert!(self.node.driver.core().inner().needs_only_raft());
+        debug_assert!(self.is_settled());
         debug_assert!(known == self.council.rules().map(|it| it.known));
         if deadline.is_some_and(|at| at <= self.clock.at(now).mono)
             || self.wiring.deadline().is_some()

@@ -11,7 +11,7 @@ use quorate::time::{Instant, Span};
 
 /// The session of these commands.
 const TIMER: ClientId = ClientId::new(u64::from_be_bytes(*b"quortime"));
-/// After this time a command that the log may have refused is submitted again. The wall clock is read as often, because it may be set.
+/// After this time a command that the log may have refused is submitted again. The group's time is read as often, because it may rise.
 const AGAIN: Span = Span::secs(1);
 
 pub(super) struct Due<D: Database> {

@@ -64,7 +64,7 @@ use quorate::id::{EntryId, GroupId, Index, Slot};
 use quorate::raft::Raft;
 use quorate::replica::detached::{Backlog, Output, committed};
 use quorate::replica::{self, Replica};
-use quorate::time::{Instant, Now, Span};
+use quorate::time::{Instant, Span};
 use reads::{Answers, Reads};
 use receiver::Receiver;
 use sender::{Asker, Sender};
@@ -110,7 +110,7 @@ pub(crate) struct Log<'a, C> {
     lacks: bool,
     /// Whether it may ask for them at present.
     pub(crate) may_fetch: bool,
-    /// What the wall clock reads.
+    /// The group's time.
     time: Option<Stamp>,
 }
 
@@ -131,8 +131,8 @@ impl<'a, C> Log<'a, C> {
         }
     }
 
-    pub(crate) fn at(self, now: Now) -> Self {
-        Self { time: now.wall.map(|it| Stamp::at_millis(it.as_millis())), ..self }
+    pub(crate) fn at(self, time: Stamp) -> Self {
+        Self { time: Some(time), ..self }
     }
 
     /// The entry after which the log begins.

@@ -134,7 +134,8 @@ impl<D: Database> Core<Served<D>> for WithDatabase<D> {
     }
 
     fn errands(&mut self, now: Now) -> Vec<Errand<Served<D>>> {
-        self.database.errands(now.mono, &log_of(&self.machine).at(now))
+        let time = self.machine.replica().time(now);
+        self.database.errands(now.mono, &log_of(&self.machine).at(time))
     }
 
     fn step<X: Outbox<replica::Output>>(

@@ -26,7 +26,7 @@ pub(crate) enum Freshness {
 }
 
 impl Freshness {
-    /// The age at present.
+    /// The age at present. By a timestamp it is an estimate, and by one in the future it is unknown: the longest span.
     pub(crate) fn age(self, now: Now) -> Span {
         match self {
             Self::Current(at) => now.mono.since(at),

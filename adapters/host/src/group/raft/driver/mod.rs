@@ -338,7 +338,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         }
         let (lines, clocks) = self.observer.turn(now, self.core.replica(), &self.book);
         lines.iter().for_each(|line| io.log(line));
-        if let Some(line) = clocks {
+        if let Some(line) = clocks.filter(|_| self.speaks_for_clock()) {
             io.warn(&line);
         }
     }
@@ -438,8 +438,7 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
                 let input = Input::Message { from, header, entries: &entries, chunk: &chunk };
                 let stepped = self.step(now, input);
                 self.alone.age.hear(now.mono, &header.message, self.core.replica());
-                let message = (&header.message, &entries[..]);
-                self.observer.received(now, from, message, self.core.replica());
+                self.observer.received(now, &header.message, self.core.replica());
                 stepped
             }
             Event::Disk(Done::Persisted(receipt)) => self.step(now, Input::Persisted(receipt)),

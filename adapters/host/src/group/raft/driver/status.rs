@@ -11,7 +11,7 @@ use crate::service::{Service, size};
 use crate::wire::address_book;
 use crate::wire::diagnostics::Question;
 use crate::wire::protocol::{Member, ReplyBody, Status};
-use quorate::id::{Incarnation, NodeId, Slot};
+use quorate::id::{GroupId, Incarnation, NodeId, Slot};
 use quorate::time::{Instant, Now};
 
 /// What a node without a quorum says whose machine has nothing to add.
@@ -38,12 +38,14 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         survey.log(replica.raft(), self.core.applied(), |slot| self.node(slot));
         survey.most(replica.state().figures().into_iter().chain(size::figures(replica)));
         survey.first(self.comparison.figures(self.group));
-        // Each group may hold its time back by another amount, which says nothing about this node's clock.
-        let clocks =
-            self.observer.clock_figures(now, replica).zip([replica.held_back(now).as_millis(), 0]);
-        survey.most(
-            clocks.map(|((name, millis), held_back)| (name, millis.saturating_sub(held_back))),
-        );
+        if self.speaks_for_clock() {
+            survey.most(self.observer.clock_figures(now, replica));
+        }
+    }
+
+    /// Among many groups only the directory judges the node's wall clock. Each other group may lag by another amount.
+    pub(super) fn speaks_for_clock(&self) -> bool {
+        self.observer.totals.is_none() || self.group == GroupId::ZERO
     }
 
     /// What the node says to the question with this number, or else its status.
@@ -56,13 +58,11 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     ) -> Body<S> {
         let text = match question {
             Question::Trouble => {
-                let clocks = self.observer.trouble(now, self.core.replica(), &self.book);
-                clocks.or_else(|| self.health(now.mono).stall(now.mono))
+                let stall = self.health(now.mono).stall(now.mono);
+                stall.or_else(|| self.observer.trouble(now, self.core.replica()))
             }
-            Question::Ready => {
-                let refusal = self.observer.refusal(now, self.core.replica(), &self.book);
-                Some(self.health(now.mono).readiness(now.mono, refusal).into_answer())
-            }
+            Question::Ready => Some(self.health(now.mono).readiness(now.mono).into_answer()),
+            Question::Time => Some(self.core.replica().time(now).millis().to_string()),
             Question::Figures => Some(self.figures(now, io)),
             Question::Unused => self.observer.unused(),
             Question::Degraded if self.is_alone(now) => {

@@ -97,8 +97,6 @@ pub(super) struct Groups {
     thrift_until: Instant,
     sweep_at: Instant,
     sweep_from: GroupId,
-    /// How far the civil clock was ahead of the monotonic one when the sweep began, in microseconds.
-    offset: Option<i128>,
 }
 
 fn kept_line(group: GroupId) -> String {
@@ -154,7 +152,6 @@ impl Groups {
             thrift_until: Instant::ORIGIN,
             sweep_at: Instant::ORIGIN,
             sweep_from: DIRECTORY,
-            offset: None,
         };
         it.add(DIRECTORY, first);
         for (group, place) in it.seats(out) {

@@ -373,7 +373,6 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
         !self.raft().leads()
             && self.raft().deadline().is_some_and(|at| at <= now)
             && self.served.member.group().mode() == Mode::Open
-            && !self.served.member.group().is_time_in_doubt()
     }
 
     fn is_busy(&self) -> bool {
@@ -491,6 +490,8 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
 
     fn transfer(&mut self, now: Now, to: Slot) {
         if !(self.is_busy() || self.raft().is_quiesced() && self.lagging.contains(to)) {
+            // After this step the group may want something of its node, which only a whole turn passes on.
+            self.served.member.steady = None;
             let node = &mut self.served.member.node;
             node.driver.transfer(now, Transfer { to, has_begun: false }, &mut node.host);
         }

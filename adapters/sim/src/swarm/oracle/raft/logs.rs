@@ -5,6 +5,7 @@ use crate::swarm::hash::fold;
 use crate::swarm::hosted::Hosted;
 use crate::swarm::oracle::configuration::{InForce, Leader, may_follow};
 use crate::swarm::oracle::{Canon, Change, Trail, Verdict, Violation, ensure};
+use quorate::hlc::Stamp;
 use quorate::id::{EntryId, Index, Slot};
 use quorate::raft::{Snapshot, Write};
 use quorate::time::Now;
@@ -99,22 +100,11 @@ impl<E: Clone + std::hash::Hash + std::fmt::Debug> RaftOracle<E> {
             let id = EntryId::new(term, Index::new(index));
             let stamp = H::stamp(&entry);
             let is_new = self.canon.link(id).is_none();
-            // An entry that the leader appends by itself is later than the entry before it, even if
-            // the leader's clock is behind.
-            let is_own = is_new && leads && (!led && index == first || configuration.is_some());
             ensure(previous.is_none() || stamp > previous, "C1", || {
                 format!("{id} has stamp {stamp:?} after {previous:?}")
             })?;
-            if let (Some(stamp), Some(wall)) = (stamp, now.wall) {
-                let most = wall.as_millis() + self.max_offset.as_millis();
-                ensure(is_own || index <= commit || stamp.millis() <= most, "C3", || {
-                    format!("n{slot} takes {id}, whose stamp is {} ms ahead", stamp.millis() - most)
-                })?;
-                let held_back = self.held_back.as_micros().div_ceil(1_000);
-                let is_late = stamp.millis() + held_back < wall.as_millis();
-                ensure(!(is_new && leads && is_late), "C2", || {
-                    format!("n{slot} stamps {id} behind its own clock")
-                })?;
+            if let Some(stamp) = stamp.filter(|_| is_new) {
+                self.check_time(slot, id, stamp, now)?;
             }
             link = fold(link, &(term, &entry));
             if let Err(other) = self.canon.note(id, link, stamp) {
@@ -142,6 +132,19 @@ impl<E: Clone + std::hash::Hash + std::fmt::Debug> RaftOracle<E> {
             links.push(link);
         }
         Ok(Change::Append(first, links))
+    }
+
+    /// Checks the timestamp of an entry that this member has just made.
+    fn check_time(&self, slot: usize, id: EntryId, stamp: Stamp, now: Now) -> Verdict {
+        let wall = now.wall.unwrap_or_default();
+        let most = wall.max(self.fastest).as_millis() + self.max_offset.as_millis();
+        let least = wall.as_micros().saturating_sub(self.held_back.as_micros()) / 1_000;
+        ensure(stamp.millis() <= most, "C3", || {
+            format!("n{slot} stamps {id} {} ms ahead of all clocks", stamp.millis() - most)
+        })?;
+        ensure(stamp.millis() >= least, "C2", || {
+            format!("n{slot} stamps {id} behind its own clock")
+        })
     }
 
     /// Checks a snapshot that a member stores. Two snapshots with the same boundary must be equal.

@@ -12,7 +12,7 @@ use crate::swarm::hosted::Hosted;
 use quorate::id::{EntryId, Index, Members, Slot, Term};
 use quorate::raft::{Configuration, Read, Snapshot};
 use quorate::replica::Output;
-use quorate::time::{Now, Span};
+use quorate::time::{Now, Span, Wall};
 use quorate_host::sorted::SortedMap;
 use std::collections::VecDeque;
 
@@ -106,6 +106,8 @@ pub struct RaftOracle<E> {
     max_offset: Span,
     /// How far the timestamps of the member that takes a step may be behind its wall clock.
     pub(crate) held_back: Span,
+    /// The latest time that a clock of any member can have reached.
+    pub(crate) fastest: Wall,
 }
 
 impl<E: Clone + std::hash::Hash + std::fmt::Debug> RaftOracle<E> {
@@ -126,6 +128,7 @@ impl<E: Clone + std::hash::Hash + std::fmt::Debug> RaftOracle<E> {
             snapshots: SortedMap::new(),
             max_offset,
             held_back: Span::ZERO,
+            fastest: Wall::default(),
         }
     }
 
@@ -249,7 +252,7 @@ impl<E: Clone + std::hash::Hash + std::fmt::Debug> RaftOracle<E> {
         let clock = machine.clock();
         let was = self.members[slot].clock;
         self.members[slot].clock = clock.or(was);
-        // A member that is told the group's time forgets the timestamps of entries that were replaced.
+        // A member forgets the timestamps of entries that were replaced.
         let trail = &self.members[slot].trail;
         let is_at_last_entry =
             || clock.is_some() && clock == self.canon.stamp(trail.last(), trail.end());

@@ -15,7 +15,8 @@ impl<E: Clone + std::hash::Hash + std::fmt::Debug> RaftOracle<E> {
                 None => Ok(()),
             },
             Message::Matched { term, matched, .. } => self.acknowledged(slot, term, matched),
-            Message::Conflict { term, .. } => self.answered(slot, term),
+            // One of term zero tells the time.
+            Message::Conflict { term, .. } if term > Term::ZERO => self.answered(slot, term),
             _ => Ok(()),
         }
     }

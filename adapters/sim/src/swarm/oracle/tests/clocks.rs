@@ -1,7 +1,7 @@
 //! Timestamps, and the clocks that create them: C1, C2, C3, C5.
 
 use super::assert_breaks;
-use super::stage::{CIVIL, Stage, append, entry};
+use super::stage::{CIVIL, Stage};
 use quorate::hlc::Stamp;
 use quorate::id::Index;
 use quorate::raft::Input;
@@ -36,36 +36,7 @@ fn a_timestamp_behind_its_creators_clock_is_detected() {
 fn a_timestamp_too_far_ahead_is_detected() {
     assert_eq!(next_is_stamped(Stamp::at_millis(CIVIL + OFFSET)), Ok(()));
     let ahead = next_is_stamped(Stamp::at_millis(CIVIL + OFFSET + 1));
-    assert_breaks(ahead, "C3", "n0 takes 5@1, whose stamp is 1 ms ahead");
-}
-
-#[test]
-fn a_follower_may_accept_a_timestamp_too_far_ahead_only_if_it_is_committed() {
-    let far = Stamp::at_millis(CIVIL + 1_000);
-    for commit in [0, 1] {
-        let mut stage = Stage::new();
-        // A no-op entry has the timestamp that follows from the entry before it, even if that is
-        // far ahead.
-        stage.stamped(1, far);
-        stage.apart = Some(2);
-        stage.slow = Some(1);
-        assert_breaks(
-            stage.run_to_deadline(0).and_then(|()| {
-                stage.persist(1)?;
-                stage.settle()?;
-                stage.persist(1)?;
-                stage.settle()
-            }),
-            "C3",
-            "n1 takes 1@1",
-        );
-        assert!(stage.members[0].raft.leads(), "the leader's own write is accepted");
-        let told = stage.deliver(2, 0, append(1, entry(0, 0), (1, 1), commit));
-        match commit {
-            0 => assert_breaks(told, "C3", "n2 takes 1@1"),
-            _ => assert!(!matches!(told, Err(violation) if violation.oracle == "C3")),
-        }
-    }
+    assert_breaks(ahead, "C3", "n0 stamps 5@1 1 ms ahead of all clocks");
 }
 
 #[test]

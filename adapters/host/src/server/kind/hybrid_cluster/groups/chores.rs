@@ -10,8 +10,6 @@ use quorate::time::{Now, Span};
 const SWEEP: Span = Span::secs(5);
 /// A node with more groups than this sweeps so many at a time, so that the busy ones do not wait for thousands of idle ones.
 const SWEPT: usize = 128;
-/// A step of the civil clock by so much gives each group a turn at once, because a group with a lease must write it down (C19).
-const STEP: Span = Span::millis(10);
 
 /// How many groups get a turn at once for the timers of Raft, for those of PBFT, and for news.
 const AT_ONCE: usize = 96;
@@ -42,19 +40,11 @@ impl Groups {
     }
 
     fn sweep(&mut self, now: Now) {
-        let offset =
-            now.wall.map(|it| i128::from(it.as_micros()) - i128::from(now.mono.as_micros()));
-        let has_stepped = offset
-            .zip(self.offset)
-            .is_some_and(|(now, then)| now.abs_diff(then) >= STEP.as_micros().into());
-        if !has_stepped && now.mono < self.sweep_at {
+        if now.mono < self.sweep_at {
             return;
         }
-        let (from, count) =
-            if has_stepped { (DIRECTORY, usize::MAX) } else { (self.sweep_from, SWEPT) };
-        self.offset = if from == DIRECTORY { offset } else { self.offset };
-        let mut rest = self.all.range(from..).map(|it| *it.0);
-        let due = Vec::from_iter(rest.by_ref().take(count));
+        let mut rest = self.all.range(self.sweep_from..).map(|it| *it.0);
+        let due = Vec::from_iter(rest.by_ref().take(SWEPT));
         self.sweep_from = rest.next().unwrap_or(DIRECTORY);
         self.sweep_at = now.mono.after(SWEEP.divided(self.all.len().div_ceil(SWEPT) as u64));
         due.into_iter().for_each(|it| self.get_mut(it).into_iter().for_each(Replica::sweep));

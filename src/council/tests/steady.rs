@@ -1,0 +1,130 @@
+//! With a steady clock, neither the wall clocks nor the primary decide how long a lease lasts.
+
+use super::timed_net::{ALL, Asked, EPOCH, MS, Net, SECOND, acquire, read};
+use crate::hlc::Stamp;
+use crate::lease::Response;
+use crate::time::Span;
+
+const LEASE: Span = Span::secs(10);
+/// In microseconds, as the wall clocks of the network are.
+const YEAR: i64 = 365 * 86_400 * 1_000_000;
+
+/// A group that has executed one position, and whose wall clocks are so far ahead.
+fn group(ahead: i64) -> Net {
+    let mut net = Net::new(MS);
+    net.clocks = [Some(ahead); 4];
+    ALL.into_iter().for_each(|at| net.start_with_steady_clock(at));
+    net.pass(SECOND);
+    ask(&mut net, &read(9, 1));
+    net
+}
+
+fn ask(net: &mut Net, request: &Asked) {
+    net.ask(0, &ALL, request);
+    assert!(net.wait_for(request, 5 * SECOND).is_some(), "no answer to {request:?}");
+}
+
+fn is_granted(net: &Net, request: &Asked) -> bool {
+    matches!(net.answer(request), Some((_, Some(Response::Granted { .. }))))
+}
+
+fn true_time(net: &Net) -> Stamp {
+    Stamp::at_millis((EPOCH + net.now) / MS)
+}
+
+/// Gives the lease to the first client, and returns when that has asked.
+fn grant(net: &mut Net) -> u64 {
+    let sent = net.now;
+    let request = acquire(1, 1, LEASE);
+    ask(net, &request);
+    assert!(is_granted(net, &request));
+    sent
+}
+
+/// A second client asks every 100 ms. It gets the lease after its duration, and at most a second later.
+fn assert_lease_lasts_its_time(net: &mut Net, sent: u64) {
+    let latest = sent + LEASE.as_micros() + SECOND;
+    for sequence in 1.. {
+        let request = acquire(2, sequence, LEASE);
+        ask(net, &request);
+        assert!(net.now <= latest, "the lease is held for {} ms", (net.now - sent) / MS);
+        if is_granted(net, &request) {
+            break;
+        }
+        net.pass(100 * MS);
+    }
+    let passed = Span::micros(net.now - sent);
+    assert!(passed >= LEASE, "the lease is free after {passed:?}");
+}
+
+#[test]
+fn a_step_of_all_wall_clocks_ends_no_lease() {
+    for step in [YEAR, 5_000_000, -5_000_000, -YEAR] {
+        let mut net = group(0);
+        let sent = grant(&mut net);
+        net.clocks = [Some(step); 4];
+        assert_lease_lasts_its_time(&mut net, sent);
+        assert_eq!(net.view(), 0, "after a step of {step} µs");
+    }
+}
+
+#[test]
+fn a_date_that_was_a_year_ahead_stops_nothing() {
+    let mut net = group(YEAR);
+    let ahead = net.members[1].at().stamp.since(true_time(&net));
+    assert!(ahead > Span::secs(364 * 86_400), "the timestamps are only {ahead:?} ahead");
+    net.clocks = [Some(0); 4];
+    let sent = grant(&mut net);
+    assert_lease_lasts_its_time(&mut net, sent);
+    assert_eq!(net.view(), 0);
+}
+
+// Without wall clocks, only the other members can tell the primary how long the log was quiet.
+#[test]
+fn a_restart_of_the_primary_loses_no_time() {
+    let mut net = group(0);
+    let sent = grant(&mut net);
+    net.clocks = [None; 4];
+    net.pass(6 * SECOND);
+    net.start_with_steady_clock(0);
+    assert_lease_lasts_its_time(&mut net, sent);
+}
+
+// The clocks of the backups have reached both timestamps when the proposals arrive.
+#[test]
+fn a_backdated_grant_with_a_pipelined_successor_ends_no_lease() {
+    let mut net = group(0);
+    let backdated = true_time(&net).after(Span::millis(100));
+    net.loses = |from, _, _| from == 0;
+    net.pass(2 * LEASE.as_micros());
+    let ann = acquire(1, 1, LEASE);
+    let bob = acquire(2, 1, LEASE);
+    net.dictate(2, backdated, std::slice::from_ref(&ann));
+    net.dictate(3, true_time(&net), std::slice::from_ref(&bob));
+    net.pass(100 * MS);
+    assert!(is_granted(&net, &ann));
+    ask(&mut net, &bob);
+    assert!(!is_granted(&net, &bob), "two clients hold the lease");
+}
+
+/// The view after the primary has served a client for 3 s, beside a lease. It lets timestamps rise by so much every 100 ms.
+fn view_after_timestamps_rise_by(rise: Span) -> u64 {
+    let mut net = group(0);
+    grant(&mut net);
+    net.loses = |from, _, _| from == 0;
+    let mut stamp = true_time(&net);
+    for index in 3..33 {
+        net.pass(100 * MS);
+        stamp = stamp.after(rise);
+        net.dictate(index, stamp, &[read(9, index)]);
+    }
+    // No request has waited, so only the timestamps can have ended the view.
+    assert!(net.answer(&read(9, 10)).is_some());
+    net.view()
+}
+
+#[test]
+fn a_primary_that_freezes_its_timestamps_loses_its_view() {
+    assert_eq!(view_after_timestamps_rise_by(Span::millis(100)), 0);
+    assert_eq!(view_after_timestamps_rise_by(Span::millis(1)), 1);
+}

@@ -1,0 +1,209 @@
+//! What only groups below rules 8 need: time beside members with programs up to version 0.1.2.
+//!
+//! Such a member sends no [words](crate::steady::Word). It takes timestamps from its wall clock, and holds the time back after a step of
+//! that clock. From rules 7 on, it answers the questions of a member that has rebooted.
+//!
+//! - This member asks such members in their own form, and takes their answers as words.
+//! - It answers their questions, and tells them while its time is behind its wall clock.
+//! - Below rules 7, or if the host passes no questions on, nobody could answer. This member then believes its wall clock at its start, as
+//!   those programs do.
+
+use super::outbox::GroupOutbox;
+use super::{Command, Group, HashFunction, Output};
+use crate::hlc::Stamp;
+use crate::id::{EntryId, Members, Slot};
+use crate::machine::Outbox;
+use crate::rules::RulesNumber;
+use crate::state_machine::StateMachine;
+use crate::steady::{self, Word};
+use crate::time::{Now, Span, Wall};
+
+/// Stands for [`HeldBack::by`] in the questions of a member that also sends words. Only older programs answer these.
+const SENDS_WORDS: u64 = u64::MAX;
+
+/// How far the group's time is behind a member's wall clock, in the form of programs up to version 0.1.2. A group with rules 8 has no use for it.
+///
+/// ```
+/// # use quorate::group::{Group, HashFunction, Input};
+/// # use quorate::{Machine, id::Slot, lease::Custody, time::Now};
+/// fn tell<H: HashFunction>(now: Now, from: Slot, sender: &Group<Custody, H>, receiver: &mut Group<Custody, H>) {
+///     if let Some(word) = sender.held_back(now) {
+///         let outputs = receiver.step_vec(now, Input::HeldBack { from, word });
+///     }
+/// }
+/// ```
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
+pub struct HeldBack {
+    epoch: u32,
+    /// The sender's wall clock, and how far its time is behind that, in milliseconds.
+    wall: u64,
+    by: u64,
+    reason: Reason,
+}
+
+crate::impl_codec!(struct HeldBack { epoch, wall, by, reason });
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "arbitrary", derive(arbitrary::Arbitrary))]
+enum Reason {
+    /// The sender holds the time back.
+    Notice,
+    Question,
+    /// Returns the `wall` of a question.
+    Answer(u64),
+}
+
+crate::impl_codec!(enum Reason { 0 => Notice, 1 => Question, 2 => Answer(asked) });
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Older {
+    /// Whether the host passes questions on.
+    may_ask: bool,
+    /// Whether the member knows the rules of its charter.
+    knows_rules: bool,
+    /// How far the time was behind the wall clock before this start. `None` once the start is over.
+    held_back: Option<Span>,
+    /// The last epoch in which a member has said that it holds the time back.
+    notice_in: Option<u32>,
+}
+
+impl Older {
+    pub(super) const AT_START: Self =
+        Self { may_ask: false, knows_rules: false, held_back: Some(Span::ZERO), notice_in: None };
+
+    pub(super) const fn learn_rules(&mut self) {
+        self.knows_rules = true;
+    }
+}
+
+impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
+    /// The same member, whose host passes [`Output::HeldBack`] on. With rules 7 it then needs no wall clock to know the time after a start.
+    /// With rules 8 no member does.
+    #[must_use]
+    pub const fn asking_for_time(mut self) -> Self {
+        self.ask_for_time();
+        self
+    }
+
+    pub(crate) const fn ask_for_time(&mut self) {
+        self.older.may_ask = true;
+    }
+
+    /// The same as [`asking_for_time`](Self::asking_for_time).
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_time_in_doubt(self, _: Now) -> Self {
+        self.asking_for_time()
+    }
+
+    /// The same member, whose time was [so far](crate::replica::Replica::held_back) behind its wall clock before a restart. This counts
+    /// only below rules 7, and below rules 8 unless the member [asks for the time](Self::asking_for_time).
+    #[must_use]
+    pub const fn with_time_held_back(mut self, _: Now, by: Span) -> Self {
+        self.older.held_back = Some(by);
+        self
+    }
+
+    /// What this member tells older programs while the group's time is behind its wall clock. A host sends it to each member that it hears:
+    /// at once in a new epoch, and otherwise every 100 ms. It is `None` from rules 8 on.
+    #[must_use]
+    pub fn held_back(&self, now: Now) -> Option<HeldBack> {
+        let most = self.replica.steady_clock().max_offset().as_millis();
+        self.older_word(now, Reason::Notice).filter(|it| it.by > most && !self.is_time_in_doubt())
+    }
+
+    fn may_have_older_programs(&self) -> bool {
+        self.decided.rules() < RulesNumber::EIGHTH
+    }
+
+    fn older_word(&self, now: Now, reason: Reason) -> Option<HeldBack> {
+        let wall = now.wall.filter(|_| self.may_have_older_programs())?.as_millis();
+        let by = self.replica.held_back(now).as_millis();
+        Some(HeldBack { epoch: self.opening().epoch, wall, by, reason })
+    }
+
+    pub(super) fn ask_older_programs<X: Outbox<Output> + ?Sized>(
+        &self,
+        to: Members,
+        out: &mut GroupOutbox<'_, X>,
+    ) {
+        if self.older.may_ask && self.may_have_older_programs() {
+            let epoch = self.opening().epoch;
+            let word = HeldBack { epoch, wall: 0, by: SENDS_WORDS, reason: Reason::Question };
+            out.out.push(Output::HeldBack { to, word });
+        }
+    }
+
+    pub(super) fn hear_older_program<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        from: Slot,
+        word: HeldBack,
+        out: &mut GroupOutbox<'_, X>,
+    ) {
+        if !self.may_have_older_programs() || !self.decided.sources(self.me()).contains(from) {
+            return;
+        }
+        let last = self.replica.raft().log().last();
+        match word.reason {
+            Reason::Notice => self.older.notice_in = Some(self.opening().epoch),
+            Reason::Question if word.by == SENDS_WORDS => {}
+            Reason::Question => {
+                // The founders of a new group tell each other their wall clocks.
+                let answer = match self.older_word(now, Reason::Answer(word.wall)) {
+                    Some(it) if last == EntryId::ZERO && it.epoch == 0 => {
+                        Some(HeldBack { by: 0, ..it })
+                    }
+                    answer => answer.filter(|_| !self.is_time_in_doubt()),
+                };
+                if let Some(word) = answer {
+                    out.out.push(Output::HeldBack { to: Members::only(from), word });
+                }
+            }
+            // Such a program has one time for a whole epoch, whatever its log.
+            Reason::Answer(_) if word.epoch >= last.term.epoch() => {
+                let time = Stamp::at_millis(word.wall.saturating_sub(word.by)).time();
+                let time = time.after(self.replica.steady_clock().headroom());
+                let word = Word { last, time, wall: None, is_question: false };
+                self.words.hear(now.mono.max(self.schedule.now()), from, word);
+            }
+            Reason::Answer(_) => {}
+        }
+    }
+
+    /// Believes the wall clock if no older program could tell the time: at the start, and while nothing is measured. Returns whether it does.
+    pub(super) fn follow_wall_as_older_programs(&mut self, now: Now) -> bool {
+        let Older { may_ask, knows_rules, .. } = self.older;
+        let first_with_answers = if may_ask { RulesNumber::SEVENTH } else { RulesNumber::EIGHTH };
+        let is_alone = self.decided.rules() < first_with_answers && (knows_rules || !may_ask);
+        // A charter that is older than the log may have lower rules than the group.
+        let is_current = self.replica.raft().log().last().term.epoch() <= self.opening().epoch;
+        let at_start = self.older.held_back.take_if(|_| knows_rules && is_current);
+        let held_back = if self.replica.is_idle() { Some(Span::ZERO) } else { at_start };
+        let Some((wall, by)) = steady::wall_of(now).zip(held_back).filter(|_| is_alone) else {
+            return is_alone && !self.replica.is_measuring();
+        };
+        let clock = self.replica.steady_clock_mut();
+        clock.rise(now.mono, wall.before(by).after(clock.headroom()));
+        if !clock.questions.is_told() {
+            clock.questions.end();
+        }
+        true
+    }
+
+    /// Whether this member's report lets older programs return to their wall clocks. They do so only if all reports say that.
+    pub(super) fn reports_idle(&self) -> bool {
+        self.older.notice_in == Some(self.opening().epoch)
+            && self.decided.rules() >= RulesNumber::THIRD
+            && self.may_have_older_programs()
+            && self.replica.is_idle()
+    }
+
+    /// While older programs have [stopped the time](super::charter::Pause), a report names the wall clock at which it resumes.
+    pub(super) fn resuming_wall(&self, now: Now) -> Option<Wall> {
+        now.wall.filter(|_| self.decided.pause().is_stopped)
+    }
+}
