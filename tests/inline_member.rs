@@ -133,8 +133,47 @@ fn a_group_says_that_its_state_is_too_large_and_lets_it_shrink() {
 #[cfg(not(feature = "alloc"))]
 mod without_an_allocator {
     use super::*;
+    use quorate::codec::{Malformed, NoRoom, Sink};
     use quorate::id::ClientId;
-    use quorate::member::Start;
+    use quorate::member::{Raft, Start};
+    use quorate::{Position, StateMachine};
+    use std::cell::Cell;
+
+    /// A command sets the number of its bytes. All clones have the same.
+    #[derive(Clone)]
+    struct Shared(&'static Cell<usize>);
+
+    impl StateMachine for Shared {
+        type Command = u32;
+        type Response = u32;
+
+        fn apply(&mut self, _: Position, length: &u32) -> u32 {
+            self.0.replace(*length as usize) as u32
+        }
+
+        fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+            sink.put(&vec![7; self.0.get()])
+        }
+
+        fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+            self.0.set(bytes.len());
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn a_trial_on_a_clone_that_shares_memory_is_undone() {
+        on_a_large_stack(|| {
+            let config =
+                Sandbox::<Raft<Shared>>::config(1).with_limits(Limits { snapshot: 640, ..BOARD });
+            let state = Shared(Box::leak(Box::default()));
+            let mut group = Sandbox::<Raft<Shared>>::new(&config, state, 1).unwrap();
+            let mut resize = |length| group.ask(0, &Request::Normal(length)).unwrap();
+            assert_eq!(resize(700), Outcome::Done(0));
+            assert_eq!(resize(800), Outcome::Refused(Refusal::StateTooLarge));
+            assert_eq!(resize(10), Outcome::Done(700));
+        });
+    }
 
     /// Its proofs have `MORE` bytes more than those of Ed25519.
     struct Longer<const MORE: usize>(TestKeys);

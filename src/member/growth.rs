@@ -13,7 +13,7 @@ use super::{Mode, State, Stop};
 use crate::bounded::List;
 use crate::codec::Count;
 use crate::id::{ClientId, EntryId, Term};
-use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
+use crate::limits::LONGEST_SNAPSHOT;
 use crate::replica::{Outcome, Replica};
 use crate::state_machine::Position;
 use crate::time::{Instant, Span};
@@ -24,9 +24,6 @@ const PAUSE: Span = Span::millis(20);
 
 /// A command that is under way is assumed to grow the state by the longest command and so many bytes.
 const AROUND_COMMAND: usize = 32;
-
-/// A snapshot of the state before a trial. Without an allocator it holds nothing, because the stack of a board has no room for it.
-type Saved = List<u8, { if IS_INLINE { 0 } else { LONGEST_SNAPSHOT } }>;
 
 /// What the trials of a member have left.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
@@ -106,7 +103,7 @@ impl Context<'_> {
         let state = &replica.state().inner;
         let before = size_of_state(state);
         let checksum = checksum_of(state);
-        let mut saved = Saved::new();
+        let mut saved = List::<u8, LONGEST_SNAPSHOT>::new();
         let is_saved = state.snapshot(&mut saved).is_ok();
         let mut clone = state.clone();
         clone.apply_for(client, at, command);

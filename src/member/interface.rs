@@ -148,7 +148,7 @@ pub enum Stop {
     /// The state [has failed](crate::StateMachine::has_failed) at a command. The member applies that command again at its next start.
     StateFailed,
     /// The member has [tried](crate::StateMachine::shrinks_state) a command on a clone of a state that is too large, and that has changed
-    /// the state itself. With an allocator, the member first restores the clone from a snapshot, and stops only if the state still
+    /// the state itself. The member first restores the clone from a snapshot. It stops only if no snapshot fits, or if the state still
     /// differs. The files are good.
     SharedState,
 }

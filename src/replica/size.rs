@@ -8,7 +8,7 @@
 //! 4. No command can remove the responses in sessions, so those have [an allowance](super::responses) of their own.
 //!
 //! One command can still pass the whole reserve, above all on a board. The state then [overflows](Replica::overflows), and the rest of the
-//! log is kept for commands that shrink it.
+//! log is kept for commands that shrink it. If the log fills up first, a program with room for longer snapshots lets the group go on.
 //!
 //! **Rejected designs**
 //!

@@ -126,6 +126,7 @@ impl<S: State> Raft<S> {
     fn step(&mut self, input: Input<'_, Command>, cx: &mut Context<'_>) -> Result<(), Refused> {
         let mut outputs = List::<_, { inline(5 * MOST.members + 20) }>::new();
         let (mut written, as_of) = (self.replica.raft().log().last().index, self.book.page.as_of);
+        let applied = self.replica.applied().entry.index;
         self.replica.step(cx.now, input, &mut Collect(&mut outputs, |it| cx.event(it)))?;
         let changes_members = outputs.iter().any(|it| match it {
             Output::Persist { write, .. } => {
@@ -148,7 +149,17 @@ impl<S: State> Raft<S> {
                 other => log::perform(&self.replica, other, cx),
             }
         }
+        if self.replica.overflows() && self.replica.applied().entry.index > applied {
+            self.store_overflow(cx);
+        }
         Ok(())
+    }
+
+    /// While no snapshot fits, elections fill the log. A group with a full log elects nobody, so after a restart no member would learn what
+    /// is committed. With this record a member applies its log anyway, and a program that has room for the snapshot compacts it.
+    #[cold]
+    fn store_overflow(&self, cx: &mut Context<'_>) {
+        cx.record(Kind::Overflowed, encoding!(self.replica.applied().entry));
     }
 
     fn hear_member<'a>(
@@ -225,6 +236,9 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
             self.store_book(cx);
             cx.record(Kind::Gate, encoding!(self.gate.kept()));
             log::image(&self.replica, cx);
+        }
+        if self.replica.overflows() {
+            self.store_overflow(cx);
         }
     }
 

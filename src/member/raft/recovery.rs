@@ -109,6 +109,9 @@ impl<S: State> Raft<S> {
         self.gate = open_gate(own, kept, &self.book, raft);
         self.compared = Compared::new(raft.term());
         (self.repeat_at, self.record_at) = (now.mono, now.mono);
+        if let Some(entry) = records.last(Kind::Overflowed)? {
+            self.replica.recall_commit(entry);
+        }
         Ok(())
     }
 
