@@ -145,7 +145,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let (raft, epoch) = (self.replica.raft(), self.opening().epoch);
         let (is_closing, has_wished) = (self.decided.is_closing(), self.decided.has_wished());
         match self.mode() {
-            Mode::Closed if self.awaits_words() => None,
+            Mode::Closed if self.awaits_words() || self.must_report_with_state() => None,
             // The report leaves only when this member cannot return to the epoch, not even by a restart (C4).
             Mode::Closed if !self.decided.has_reported() && raft.has_durable_ballot() => {
                 // A plain report counts for every command that is due, so it waits until the charter has fixed these (C16).

@@ -53,6 +53,17 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         log.start().index.plus(all.checked_div(parts).unwrap_or(all) as u64)
     }
 
+    /// Whether the log has no room for another opening, and this member has no snapshot at the last one. It then sends no report. The
+    /// council would decide an opening that nobody can append, and after that no member could ever take a state that can be certified.
+    pub(super) fn must_report_with_state(&self) -> bool {
+        let opening = self.opening();
+        let has_state = self.snapshots.stored().is_some_and(|it| it.is_at(&opening.end));
+        opening.is_checkpoint
+            && !has_state
+            && self.certified.ends_at(&opening.end)
+            && !self.replica.raft().has_room_for_opening(opening.epoch.saturating_add(1))
+    }
+
     /// Whether a leader of this epoch may append more entries.
     pub(super) fn has_room(&self) -> bool {
         !self.uses_log(1) && !self.has_many_failed_leaders()

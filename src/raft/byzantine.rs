@@ -108,6 +108,13 @@ impl Raft {
         if term.is_certified() || term.max(self.term).is_certified() { 0 } else { RESERVED }
     }
 
+    /// Whether the longest opening of this epoch could follow the last entry.
+    pub(crate) fn has_room_for_opening(&self, epoch: u32) -> bool {
+        let last = self.log.last().index;
+        let end = self.last_index_with_room(Term::of_epoch(epoch), last, None);
+        end.above(last) >= self.config.limits.batch as u64
+    }
+
     /// The quorums of the configuration in use.
     pub(crate) fn vote_of(&self, says: impl Fn(Slot) -> Option<bool>) -> Vote {
         Quorums { configuration: self.configuration(), liars: self.liars }.vote(says)

@@ -59,6 +59,8 @@ pub struct Raft<S: State> {
     changed_after: u64,
     /// The last change of the roster that this member has proposed.
     last_change: EntryId,
+    /// The last entry that was applied while no snapshot fitted. Images keep it until the log begins there.
+    overflowed: EntryId,
     /// The nodes that the host wants removed.
     removals: List<NodeId, { MOST.members }>,
     /// When the member next repeats its requests, and when it tells the gate how much the peers have stored.
@@ -158,8 +160,9 @@ impl<S: State> Raft<S> {
     /// While no snapshot fits, elections fill the log. A group with a full log elects nobody, so after a restart no member would learn what
     /// is committed. With this record a member applies its log anyway, and a program that has room for the snapshot compacts it.
     #[cold]
-    fn store_overflow(&self, cx: &mut Context<'_>) {
-        cx.record(Kind::Overflowed, encoding!(self.replica.applied().entry));
+    fn store_overflow(&mut self, cx: &mut Context<'_>) {
+        self.overflowed = self.overflowed.max(self.replica.applied().entry);
+        cx.record(Kind::Overflowed, encoding!(self.overflowed));
     }
 
     fn hear_member<'a>(
@@ -237,7 +240,8 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
             cx.record(Kind::Gate, encoding!(self.gate.kept()));
             log::image(&self.replica, cx);
         }
-        if self.replica.overflows() {
+        // The first image of a start is written before the member has applied its log.
+        if self.replica.overflows() || self.overflowed > self.replica.raft().log().start() {
             self.store_overflow(cx);
         }
     }

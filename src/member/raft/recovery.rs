@@ -89,6 +89,7 @@ impl<S: State> Raft<S> {
             answers: Map::new(),
             changed_after: 0,
             last_change: EntryId::ZERO,
+            overflowed: EntryId::ZERO,
             removals: List::new(),
             repeat_at: Instant::ORIGIN,
             record_at: Instant::ORIGIN,
@@ -110,6 +111,7 @@ impl<S: State> Raft<S> {
         self.compared = Compared::new(raft.term());
         (self.repeat_at, self.record_at) = (now.mono, now.mono);
         if let Some(entry) = records.last(Kind::Overflowed)? {
+            self.overflowed = entry;
             self.replica.recall_commit(entry);
         }
         Ok(())

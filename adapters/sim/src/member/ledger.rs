@@ -31,20 +31,26 @@ pub(super) struct Padding(pub(super) u32);
 
 impl Padding {
     pub(super) const UNENCODABLE: Self = Self(u32::MAX);
+    /// The release that has room even for that padding.
+    pub(super) const ROOMY_RELEASE: u32 = 3;
+
+    fn length(self) -> usize {
+        if self == Self::UNENCODABLE { 0 } else { self.0 as usize }
+    }
 }
 
 impl Codec for Padding {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        if *self == Self::UNENCODABLE {
+        if *self == Self::UNENCODABLE && RELEASE.get() != Self::ROOMY_RELEASE {
             return Err(NoRoom);
         }
         self.0.encode(sink)?;
-        sink.put(&vec![0; self.0 as usize])
+        sink.put(&vec![0; self.length()])
     }
 
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        let length = u32::decode(bytes)?;
-        take(bytes, length as usize).map(|_| Self(length))
+        let padding = Self(u32::decode(bytes)?);
+        take(bytes, padding.length()).map(|_| padding)
     }
 }
 
@@ -88,12 +94,14 @@ pub(super) enum Command {
     Recite(u32),
     /// Removes those bytes and all texts.
     Shrink,
+    /// Claims to shrink the state, and changes nothing.
+    Nibble,
 }
 
 quorate::impl_codec!(enum Command {
     0 => List(number, padding), 1 => Count(number), 2 => Merge(part), 3 => Write(number, text),
     4 => Acquire { holder, millis }, 5 => Expire, 6 => Resize(bytes), 7 => Recite(bytes), 8 => Shrink,
-    9 => ListNovel(number), 10 => ListRisky(number),
+    9 => ListNovel(number), 10 => ListRisky(number), 11 => Nibble,
 });
 
 /// A liar knows no type, and answers with the eight bytes of a zero. So those are a response.
@@ -237,6 +245,7 @@ impl StateMachine for Ledger {
                 true
             }
             Command::Recite(bytes) => return Response::Long(Padding(bytes.min(self.most_padding))),
+            Command::Nibble => true,
             Command::Shrink => {
                 self.padding = Padding(0);
                 document.remove_all(at, &TEXTS, |_| true).is_ok()
@@ -256,7 +265,7 @@ impl StateMachine for Ledger {
     /// Members of the first release must find that out for every command.
     fn shrinks_state(command: &Command) -> Option<bool> {
         match command {
-            Command::Shrink if RELEASE.get() == 2 => Some(true),
+            Command::Shrink | Command::Nibble if RELEASE.get() == 2 => Some(true),
             Command::Write(..) if RELEASE.get() == 2 => Some(false),
             _ => None,
         }

@@ -127,6 +127,41 @@ fn a_state_beyond_the_reserve_keeps_the_log_for_commands_that_shrink_it() {
     keeps_its_log::<Full>(Request::Critical);
 }
 
+/// Shrinking commands and restarts fill the log. The first start of the larger program is cut short.
+fn goes_on_in_a_larger_program<M: LedgerMode>(class: Class) {
+    let group = &mut founded::<M>();
+    grow(group, class, Padding::UNENCODABLE.0);
+    group.hosts.iter_mut().for_each(|it| it.release = 2);
+    restart_all(group);
+    let is_taken = |_: &u32| matches!(ask(group, class(Command::Nibble)), Outcome::Done(_));
+    assert!((1..64).contains(&(0..100).take_while(is_taken).count()));
+    for _ in 0..20 {
+        restart_all(group);
+        group.run(Span::secs(2));
+    }
+
+    group.hosts.iter_mut().for_each(|it| it.release = Padding::ROOMY_RELEASE);
+    (0..4).for_each(|at| group.crash(at));
+    for at in 0..4 {
+        group.start(at).unwrap();
+        group.run(Span::millis(100));
+        group.crash(at);
+    }
+    restart_all(group);
+    group.run(Span::secs(10));
+    assert!(group.members().all(|it| it.state().padding == Padding::UNENCODABLE));
+    for bytes in 0..100 {
+        assert_eq!(ask(group, class(Command::Resize(bytes))), DONE);
+    }
+}
+
+#[test]
+fn a_group_whose_log_is_full_goes_on_with_a_program_that_has_room_for_its_snapshot() {
+    goes_on_in_a_larger_program::<Plain>(Request::Normal);
+    goes_on_in_a_larger_program::<Full>(Request::Normal);
+    goes_on_in_a_larger_program::<Full>(Request::Critical);
+}
+
 #[test]
 fn a_member_believes_what_the_state_machine_says_of_a_command() {
     let mut state = Ledger::new(u32::MAX);

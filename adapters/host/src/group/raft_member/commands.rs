@@ -65,8 +65,7 @@ impl<N: NodeView> RaftMember<N> {
         {
             ReplyBody::Rejected(why)
         } else if replica.is_too_large()
-            // Between two epochs a member holds requests, and may submit them as the next leader.
-            && (replica.raft().leads() || replica.raft().term().is_certified())
+            && (replica.raft().leads() || self.0.holds_requests())
             && let Some((state, command)) = self.0.service(command)
             && size::is_refused_for_size(replica, command, N::Service::shrinks(command))
         {

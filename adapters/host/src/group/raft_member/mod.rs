@@ -60,6 +60,10 @@ pub(super) trait NodeView {
     /// Those of an application, and whether its version is about to rise.
     fn vitals(&self) -> Option<(&Vitals, bool)>;
     fn replica(&self) -> &Replica<Self::State>;
+    /// Whether the member is between two epochs. It then holds requests, and may submit them as the next leader.
+    fn holds_requests(&self) -> bool {
+        false
+    }
     fn clients(&mut self) -> &mut Clients<CommandIn<Self>, Self::Query>;
     /// The node in a slot, with its address.
     fn place(&self, slot: Slot) -> Option<(NodeId, String)>;

@@ -1,5 +1,6 @@
 //! Commands, queries and replies at their limits, and one byte beyond.
 
+mod between_epochs;
 mod memory;
 mod store;
 

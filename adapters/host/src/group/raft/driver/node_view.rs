@@ -42,6 +42,10 @@ impl<S: Service, M: Core<S>, I: Io> NodeView for SingleView<'_, S, M, I> {
         self.driver.group
     }
 
+    fn holds_requests(&self) -> bool {
+        self.driver.core.is_between_epochs(SEALED)
+    }
+
     #[inline]
     fn replica(&self) -> &Replica<S> {
         self.driver.core.replica()

@@ -1,16 +1,11 @@
-//! A state that outgrows its limit. Its clones share their memory, as those of a state that other threads read.
+//! A state whose clones share their memory, as one that other threads read.
 
 use super::*;
 use quorate::codec::{Malformed, NoRoom, Sink};
 use quorate::member::client::Refusal;
 use quorate::{Position, StateMachine};
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::rc::Rc;
-
-thread_local! {
-    /// The most bytes of a snapshot, as `QUORATE_SNAPSHOT` is on a board.
-    static CAPACITY: Cell<usize> = const { Cell::new(usize::MAX) };
-}
 
 /// A command sets the number of its bytes.
 #[derive(Clone, Default)]
@@ -26,8 +21,7 @@ impl StateMachine for Shared {
     }
 
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        let bytes = self.0.borrow();
-        if bytes.len() > CAPACITY.get() { Err(NoRoom) } else { sink.put(&bytes) }
+        sink.put(&self.0.borrow())
     }
 
     fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
@@ -48,22 +42,4 @@ fn a_trial_on_a_clone_leaves_the_state_as_it_was() {
     assert_eq!(resize(6_000), Outcome::Refused(Refusal::StateTooLarge));
     assert_eq!(resize(10), Outcome::Done(5_000));
     assert_eq!(resize(20), Outcome::Done(10));
-}
-
-#[test]
-fn a_group_whose_log_is_full_goes_on_with_a_program_that_has_room_for_its_snapshot() {
-    let limits = Limits { snapshot: 4_096, sessions: 8, runs: 16, ..SMALL };
-    let config = Sandbox::<Raft<Shared>>::config(1).with_limits(limits);
-    let group = &mut Sandbox::<Raft<Shared>>::new(&config, Shared::default(), 1).unwrap();
-    CAPACITY.set(4_096);
-    assert_eq!(group.ask(0, &Request::Normal(5_000)), Ok(Outcome::Done(0)));
-    for _ in 0..2 * limits.runs {
-        restart_all(group);
-        group.run(Span::secs(2));
-    }
-    assert_eq!(group.ask(0, &Request::Normal(10)), Ok(Outcome::Refused(Refusal::Unavailable)));
-
-    CAPACITY.set(8_192);
-    restart_all(group);
-    assert_eq!(group.ask(0, &Request::Normal(10)), Ok(Outcome::Done(5_000)));
 }
