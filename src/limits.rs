@@ -57,7 +57,8 @@ pub struct Limits {
     pub configurations: usize,
     /// Entries in the log after its start.
     pub entries: usize,
-    /// Entries in one append message.
+    /// Entries in one append message. The log is compacted when it is half full, so keep `runs + batch` within half of `entries`. Otherwise
+    /// it may refuse a whole batch until smaller ones have filled that half.
     pub batch: usize,
     /// Entries sent to one follower that it has not acknowledged yet.
     pub window: usize,

@@ -155,6 +155,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let before = *self.replica.steady_clock();
         self.replica.append_certified(now, sender, prev, (term, entries), age, out)?;
         self.replica.steady_clock_mut().forgive_since(&before);
+        if is_opening {
+            self.speak_after_slow_opening(now, &before);
+        }
         Ok(())
     }
 

@@ -81,9 +81,14 @@ impl Decrees {
         self.known_since.map_or(Span::ZERO, |it| now.since(it))
     }
 
+    /// Whether the charter had accepted so many commands when this member read its time. An opening takes the first ones.
+    pub(super) const fn has_known(&self, commands: usize) -> bool {
+        self.known as usize >= commands
+    }
+
     /// Forgets the report, because another epoch has begun. If the opening has counted that report, this member knew its commands (C16).
-    pub(super) fn begin_epoch(&mut self, is_counted: bool) {
-        self.known_since = self.read_at.take().filter(|_| is_counted);
+    pub(super) fn begin_epoch(&mut self, knew_commands: bool) {
+        self.known_since = self.read_at.take().filter(|_| knew_commands);
         (self.left_at, self.known) = (Stamp::ZERO, 0);
         (self.further, self.named) = (List::new(), 0);
     }

@@ -15,6 +15,7 @@ use super::outbox::GroupOutbox;
 use super::{Command, Group, HashFunction, Mode, Output};
 use crate::id::{Members, Slot};
 use crate::machine::{Outbox, Refused};
+use crate::raft::Message;
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
@@ -40,11 +41,17 @@ pub(super) struct Leaders {
     accused: Members,
     /// Those that have stopped committing in this epoch, or have contradicted a committed entry.
     blamed: Members,
+    /// Up to `f` that have withheld time from what is measured now.
+    withholders: Members,
 }
 
 impl Leaders {
-    pub(super) const NONE: Self =
-        Self { tenure: None, accused: Members::NONE, blamed: Members::NONE };
+    pub(super) const NONE: Self = Self {
+        tenure: None,
+        accused: Members::NONE,
+        blamed: Members::NONE,
+        withholders: Members::NONE,
+    };
 
     /// The leader that should go on, and the members that should not lead.
     pub(super) fn nomination(&self) -> (Option<Slot>, Members) {
@@ -59,6 +66,19 @@ impl Leaders {
 
     pub(super) fn blame(&mut self, leader: Option<Slot>) {
         self.blamed = self.blamed.and(leader.into_iter().collect());
+    }
+
+    /// The timestamps of this leader have made leases longer. `liars` is `f`.
+    pub(super) fn blame_for_time(&mut self, leader: Option<Slot>, liars: usize) {
+        let last: Members = leader.into_iter().collect();
+        let all = self.withholders.and(last);
+        self.withholders = if all.len() <= liars { all } else { last };
+        self.blame(leader);
+    }
+
+    /// Nothing is measured any more.
+    pub(super) const fn forgive_time(&mut self) {
+        self.withholders = Members::NONE;
     }
 
     /// The charter has begun another epoch.
@@ -85,6 +105,14 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             && leader.is_some_and(|it| self.leaders.accused.contains(it))
     }
 
+    /// Whether a member that has withheld time sends entries without being appointed. Followers cannot check an election, so a liar could
+    /// set their clocks back in each epoch.
+    pub(super) fn is_withholder_back(&self, from: Slot, message: &Message) -> bool {
+        self.leaders.withholders.contains(from)
+            && self.decided.leader() != Some(from)
+            && matches!(message, Message::Append { .. })
+    }
+
     /// Notes whether the leader works. Each opening restarts the election timer, so under many critical commands only this finds a dead leader.
     pub(super) fn watch_leader(&mut self, now: Now) {
         let raft = self.replica.raft();
@@ -93,8 +121,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             return;
         }
         let has_committed = raft.log().term_at(raft.commit()) == Some(raft.term());
+        // The wait goes on across openings, and no leader can commit while an epoch ends. On a slow network that is half of the time.
+        let timeout = self.election_timeout();
+        let patience = timeout.plus(self.epoch.closing().min(timeout).times(3));
         match raft.leader() {
-            Some(it) => self.leaders.follow(now.mono, it, has_committed, self.election_timeout()),
+            Some(it) => self.leaders.follow(now.mono, it, has_committed, patience),
             None => self.leaders.tenure.iter_mut().for_each(|it| it.may_stay = false),
         }
     }
@@ -109,6 +140,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let Some(leader) = self.decided.leader().filter(|_| is_first && self.takes_part()) else {
             return Ok(());
         };
+        // The opening may have set this member's clock back. Its first entry would pass that on to all others.
+        if leader == self.me() && self.replica.is_measuring() && self.awaits_words() {
+            return Ok(());
+        }
         out.is_silent = false;
         self.replica.appoint(now, leader, self.opening().end.entry, out)
     }

@@ -102,8 +102,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             let turn = (self.opening().epoch as usize).wrapping_add(self.me().position());
             let holders = charter.appointment().map_or(Members::NONE, |it| it.holders);
             self.fetcher.prefer(holders.without(self.me()), turn);
-            let is_counted = news.has_no_gap && (had_reported || holders.contains(self.me()));
-            self.decrees.begin_epoch(is_counted);
+            let is_counted = had_reported || holders.contains(self.me());
+            let knew_commands = is_counted || self.decrees.has_known(self.opening().commands.len());
+            self.decrees.begin_epoch(news.has_no_gap && knew_commands);
             self.progress.trust_council();
         }
         if news.has_checkpoint {
@@ -129,11 +130,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             }
             In::Message { from, ref header, entries, .. } => {
                 let end = self.opening().end.entry.index;
-                if is_forged::<S>(
-                    header,
-                    entries,
-                    (end, self.decided.known(self.replica.state().group_version())),
-                ) {
+                let known = self.decided.known(self.replica.state().group_version());
+                if is_forged::<S>(header, entries, (end, known))
+                    || self.is_withholder_back(from, &header.message)
+                {
                     out.event(Event::Ignored { from, why: Ignored::Impossible });
                 } else if !entries.is_empty() && !self.schedule.is_steady() && !self.has_room() {
                     out.event(Event::Ignored { from, why: Ignored::NoRoom });

@@ -6,18 +6,20 @@
 //! - Normal entries and openings both clamp the clock.
 //! - If the members are far behind their wall clocks and measure nothing, the leader takes no request until they have risen. They can do
 //!   that only when their logs are applied.
-//! - A leader can make leases longer by timestamps that are behind. A member that loses time in this way wishes for another leader.
+//! - A leader can make leases longer by timestamps that are behind. A member that loses time in this way wishes for another leader. It
+//!   follows the former one again only if an opening appoints it, or once nothing is measured.
 //!
 //! A member asks the others for the time after a start, after an entry that it has refused, after one that has moved its clock while something is
-//! measured, and while its wall clock is far from the group's time. Otherwise it sends no words.
+//! measured, and while its wall clock is far from the group's time. It also speaks after a slow opening. Otherwise it sends no words.
 
 use super::outbox::GroupOutbox;
 use super::{Command, Group, HashFunction, Input, Output};
 use crate::hlc::Stamp;
 use crate::machine::Outbox;
+use crate::quorum;
 use crate::replica::{self, Header};
 use crate::state_machine::StateMachine;
-use crate::steady::Listener;
+use crate::steady::{Listener, SteadyClock};
 use crate::time::{Instant, Now};
 
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
@@ -53,6 +55,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         };
         if self.decided.members().without(self.me()).contains(*from) {
             self.words.hear(now.mono.max(self.schedule.now()), *from, word);
+            self.replica.note_speaker(*from);
         }
         true
     }
@@ -60,6 +63,15 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Whether this member does not report yet, because a time that is behind would make leases longer.
     pub(super) fn awaits_words(&self) -> bool {
         self.replica.steady_clock().questions.is_awaited()
+    }
+
+    /// An opening that has taken longer than the slack may set back the clocks of members that were late. These would refuse the leader's
+    /// entries for a round trip, so the others speak without a question. `clock` is this member's from before the opening.
+    pub(super) fn speak_after_slow_opening(&mut self, now: Now, clock: &SteadyClock) {
+        let age = clock.read(now.mono).since(self.opening().stamp.time());
+        if age > clock.slack() && self.replica.is_measuring() {
+            self.words.owe();
+        }
     }
 
     /// The time that this member reports for the next opening.
@@ -97,8 +109,12 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let is_withheld = self.words.is_time_withheld(now.mono, clock, &own);
         let word = self.words.speak(now, clock, &own);
 
+        if !own.is_measuring {
+            self.leaders.forgive_time();
+        }
         if is_withheld {
-            self.leaders.blame(self.replica.raft().leader());
+            let liars = quorum::liars(own.members.len());
+            self.leaders.blame_for_time(self.replica.raft().leader(), liars);
             self.epoch.ask_to_close();
         }
         if let Some(word) = word.filter(|_| own.members.contains(own.me)) {

@@ -121,8 +121,7 @@ impl Pbft {
         let most = self.config.max_offset;
         let is_recent = self.ignores_time || now.since(stamp) <= most.plus(self.timeout());
         if let Some(reach) = self.steady_reach() {
-            return (reach.allows(index, stamp) && (self.measures_time || is_recent))
-                || is_vouched_for();
+            return (reach.allows(index, stamp) && is_recent) || is_vouched_for();
         }
         let is_in_reach = self.reach.is_none_or(|it| it.allows(index, stamp));
         let is_near = stamp.since(now) <= most && is_recent && is_in_reach;
@@ -135,7 +134,12 @@ impl Pbft {
         let waits = self.measures_time && self.steady_reach().is_none() && index > self.committed;
         let now = self.clock().filter(|_| waits)?;
         let last = stamp.plus(MOST_STAMPS);
-        Some(last.since(now)).filter(|it| *it > Span::ZERO)
+        // A correct member has found a carried stamp near its clock. If it is far ahead now, a wall clock was set. This member may have rules 8
+        // without knowing it, and learns that only if it goes on.
+        let is_set = |wait: Span| {
+            self.reach.is_some() && index <= self.opened && wait > self.config.max_offset.times(4)
+        };
+        Some(last.since(now)).filter(|it| *it > Span::ZERO && !is_set(*it))
     }
 
     /// When the next certificate has waited long enough.

@@ -3,7 +3,8 @@
 //! - A member sends a [word](super::words) to each candidate, so a leader that has restarted goes on with the time of its voters.
 //! - A follower asks its leader after a start, and after old entries, while the state measures something.
 //! - While nothing is measured, the leader rises to what the wall clocks of a quorum have reached. So one wrong wall clock moves no
-//!   timestamp. A leader that is far behind them takes no request until its log is applied, because any entry could begin a measurement.
+//!   timestamp. A follower whose wall clock is far ahead says so, because the leader's may be the wrong one.
+//!   A leader that is far behind them takes no request until its log is applied, because any entry could begin a measurement.
 //!
 //! Where members may lie, `group/time.rs` exchanges the words.
 //!
@@ -173,6 +174,11 @@ impl<S: StateMachine> Replica<S> {
         self.timestamps.steady.start(last);
     }
 
+    /// This member sends words, so it accepts a timestamp that it has refused once it has heard the others.
+    pub(crate) const fn note_speaker(&mut self, from: Slot) {
+        self.timestamps.note_program(from, true);
+    }
+
     /// Whether this member's clock has reached a timestamp, or another member has vouched for that.
     pub(crate) fn has_reached(&self, now: Instant, stamp: Stamp) -> bool {
         let Timestamps { steady, vouched, .. } = &self.timestamps;
@@ -202,7 +208,24 @@ impl<S: StateMachine> Replica<S> {
         let has_reason = self.is_behind_wall(now) || !self.timestamps.walls.is_empty();
         if has_reason && self.raft.leads() {
             self.catch_up_with_walls(now);
+        } else if has_reason && self.must_tell_wall(now) {
+            self.timestamps.steady.questions.ask_while(now.mono, true);
         }
+    }
+
+    /// Whether the group could rise far to this follower's wall clock. A leader whose own is behind does not know that.
+    pub(super) fn must_tell_wall(&self, now: Now) -> bool {
+        let time = self.timestamps.steady.read(now.mono);
+        !self.raft.has_liars()
+            && !self.is_measuring()
+            && steady::wall_of(now).is_some_and(|it| it.since(time) > FAR)
+    }
+
+    /// Whether another member has just named a wall clock that is far ahead.
+    pub(super) fn has_heard_far_wall(&self, now: Instant) -> bool {
+        let time = self.timestamps.steady.read(now);
+        self.are_walls_fresh(now)
+            && self.timestamps.walls.values().flatten().any(|it| it.read(now).since(time) > FAR)
     }
 
     #[inline]
@@ -233,7 +256,7 @@ impl<S: StateMachine> Replica<S> {
         if let Some(wall) = wall.filter(|_| self.is_idle()) {
             self.timestamps.rise_to_wall(now.mono, wall);
         }
-        let is_behind = self.is_behind_wall(now);
+        let is_behind = self.is_behind_wall(now) || self.has_heard_far_wall(now.mono);
         if !is_behind && wall <= Some(self.timestamps.steady.read(now.mono)) {
             self.timestamps.walls = Map::new();
         }

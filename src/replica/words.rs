@@ -100,7 +100,8 @@ impl<S: StateMachine> Replica<S> {
     #[inline(never)]
     fn repeat_question<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
         let now = self.monotonic(now);
-        let is_needed = self.is_measuring() || self.from_raft.refusing.is_some();
+        let is_needed =
+            self.is_measuring() || self.from_raft.refusing.is_some() || self.must_tell_wall(now);
         let to = match self.raft.leader() {
             _ if self.raft.is_quiesced() => return,
             Some(_) if self.raft.leads() && self.lacks_wall_clocks(now) => {
@@ -118,6 +119,7 @@ impl<S: StateMachine> Replica<S> {
     }
 
     fn lacks_wall_clocks(&self, now: Now) -> bool {
-        self.is_behind_wall(now) && !self.is_measuring() && self.wall_of_quorum(now) != now.wall
+        let is_behind = self.is_behind_wall(now) && self.wall_of_quorum(now) != now.wall;
+        (is_behind || self.has_heard_far_wall(now.mono)) && !self.is_measuring()
     }
 }

@@ -261,7 +261,9 @@ impl SteadyClock {
     pub(crate) fn stamping_time(&self, now: Now) -> Wall {
         let latest = self.read(now.mono).before(self.room_for_checks());
         let earliest = latest.before(self.max_offset);
-        now.wall.map_or(latest, |it| it.min(latest).max(earliest))
+        // A wall clock that is far behind counts as none, because a lower timestamp costs the others time on a slow network.
+        let wall = now.wall.filter(|it| earliest.since(*it) <= FAR);
+        wall.map_or(latest, |it| it.min(latest).max(earliest))
     }
 
     /// The wall clock, if it is the time of the next timestamp and no slew is due. That is the usual case, and quick to see.

@@ -83,6 +83,11 @@ impl Words {
         self.owes |= word.is_question;
     }
 
+    /// Lets this member speak, although nobody has asked.
+    pub(crate) const fn owe(&mut self) {
+        self.owes = true;
+    }
+
     /// Forgets the words of logs that lack the opening of this epoch.
     pub(crate) fn forget_before(&mut self, epoch: u32) {
         self.heard.retain(|_, it| it.last.term.epoch() >= epoch);

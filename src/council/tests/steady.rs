@@ -94,16 +94,16 @@ fn a_restart_of_the_primary_loses_no_time() {
 #[test]
 fn a_backdated_grant_with_a_pipelined_successor_ends_no_lease() {
     let mut net = group(0);
-    let backdated = true_time(&net).after(Span::millis(100));
     net.loses = |from, _, _| from == 0;
-    net.pass(2 * LEASE.as_micros());
-    let ann = acquire(1, 1, LEASE);
+    net.pass(10 * SECOND);
+    // Backups refuse an older timestamp.
+    let backdated = Stamp::at_millis(true_time(&net).millis() - 1_100);
+    let ann = acquire(1, 1, Span::millis(300));
     let bob = acquire(2, 1, LEASE);
     net.dictate(2, backdated, std::slice::from_ref(&ann));
     net.dictate(3, true_time(&net), std::slice::from_ref(&bob));
     net.pass(100 * MS);
     assert!(is_granted(&net, &ann));
-    ask(&mut net, &bob);
     assert!(!is_granted(&net, &bob), "two clients hold the lease");
 }
 
@@ -127,4 +127,72 @@ fn view_after_timestamps_rise_by(rise: Span) -> u64 {
 fn a_primary_that_freezes_its_timestamps_loses_its_view() {
     assert_eq!(view_after_timestamps_rise_by(Span::millis(100)), 0);
     assert_eq!(view_after_timestamps_rise_by(Span::millis(1)), 1);
+}
+
+/// The seconds for which a lease of 60 s lasts, if the next client comes after `quiet` and the primary dates its request back.
+fn seconds_beside_a_backdating_primary(quiet: u64) -> u64 {
+    let mut net = group(0);
+    let sent = net.now;
+    ask(&mut net, &acquire(1, 1, Span::secs(60)));
+    net.loses = |from, _, _| from == 0;
+    net.pass(quiet * SECOND);
+    let frozen = net.members[1].at().stamp.after(Span::millis(1));
+    net.dictate(3, frozen, &[acquire(2, 1, LEASE)]);
+    net.pass(SECOND);
+    for sequence in 2..200 {
+        let request = acquire(2, sequence, LEASE);
+        ask(&mut net, &request);
+        if is_granted(&net, &request) {
+            break;
+        }
+        net.pass(SECOND);
+    }
+    (net.now - sent) / SECOND
+}
+
+#[test]
+fn a_lease_is_free_within_130_s_beside_a_primary_that_dates_back() {
+    let seconds = [1, 30, 58, 100].map(seconds_beside_a_backdating_primary);
+    assert!(seconds.iter().all(|it| (60..130).contains(it)), "{seconds:?}");
+}
+
+#[test]
+fn round_trips_of_300_ms_replace_no_primary() {
+    let right = [Some(0); 4];
+    let kept = [-120_000, 120_000, 120_000, 120_000].map(Some);
+    let wild = [Some(YEAR), Some(-YEAR), None, Some(0)];
+    let mut views = std::vec::Vec::new();
+    for clocks in [right, kept, wild, [Some(-YEAR); 4]] {
+        // The clients are as far from the backups as from the primary, or beside the primary.
+        for later in [0, 150 * MS] {
+            let mut net = Net::new(150 * MS);
+            net.disks = [5 * MS; 4];
+            ALL.into_iter().for_each(|at| net.start_on_a_wan(at));
+            net.pass(2 * SECOND);
+            ask(&mut net, &acquire(1, 1, Span::secs(60)));
+            net.clocks = clocks;
+            // The turn of a primary lasts a minute.
+            for nth in 0..500 {
+                let request = read(10 + nth % 20, 1 + nth);
+                net.ask(0, &[0], &request);
+                net.ask(later, &[1, 2, 3], &request);
+                net.pass(100 * MS);
+            }
+            views.push(net.view());
+        }
+    }
+    assert_eq!(views, [0; 8]);
+}
+
+#[test]
+fn an_idle_group_sends_nothing_whatever_the_wall_clocks_show() {
+    let mut net = group(0);
+    ask(&mut net, &acquire(1, 1, Span::secs(3_000)));
+    // The primary's turn ends.
+    net.pass(120 * SECOND);
+    net.loses = |from, _, packet| panic!("{from} sends {packet:?}");
+    for clocks in [[Some(YEAR), Some(-YEAR), None, Some(0)], [Some(YEAR); 4], [Some(-YEAR); 4]] {
+        net.clocks = clocks;
+        net.pass(600 * SECOND);
+    }
 }

@@ -107,6 +107,14 @@ impl Net {
         self.written[at].iter().for_each(|it| self.members[at].replay(it));
     }
 
+    /// Before the first step: the member has a steady clock, and the timeouts of the preset for a WAN.
+    pub(super) fn start_on_a_wan(&mut self, at: usize) {
+        let mut config = config(slot(at).number());
+        (config.pbft.timeout, config.pbft.resend) = (Span::secs(3), Span::millis(300));
+        let table = Table::new(lease::Config::default(), crate::limits::BOARD);
+        self.members[at] = Council::new(config, table).unwrap().with_steady_clock();
+    }
+
     /// Before the first step: this member does not apply the rules for a state that measures time.
     pub(super) fn use_older_rule(&mut self, at: usize) {
         self.members[at].pbft = Pbft::new(config(slot(at).number()).pbft).unwrap();

@@ -353,3 +353,111 @@ fn a_leader_that_freezes_its_timestamps_is_replaced() {
     world.run(3_500);
     assert!(!has_door(&world));
 }
+
+/// The seconds until the lease is free, if they are at most 200. The liar acts once in each period.
+fn seconds_until_free(
+    world: &mut World<Custody>,
+    period: u64,
+    lie: fn(&mut World<Custody>),
+) -> Option<u64> {
+    (1..=200).find(|second| {
+        world.run(1_000);
+        if second % period == 0 && has_door(world) {
+            lie(world);
+        }
+        !has_door(world)
+    })
+}
+
+/// The liar sends an entry of the next term, whose timestamp is just above the last one.
+fn backdate(world: &mut World<Custody>) {
+    let last = world.groups[0].replica().clock().last();
+    world.forge(vec![Body::Barrier], last.plus(1));
+}
+
+#[test]
+fn a_liar_that_dates_an_entry_back_again_and_again_keeps_no_lease_alive() {
+    let seconds = [50, 20, 5].map(|period| {
+        let mut world = World::new(SMALL, custody);
+        grant_to_ann(&mut world, 60);
+        seconds_until_free(&mut world, period, backdate)
+    });
+    assert!(seconds.iter().all(|it| it.is_some_and(|it| (59..130).contains(&it))), "{seconds:?}");
+}
+
+#[test]
+fn a_lease_is_free_within_130_s_beside_a_leader_that_freezes_timestamps_and_lies_in_words() {
+    for (is_busy, lie) in [(false, 0), (false, u64::MAX), (true, 0), (true, u64::MAX)] {
+        let mut world = World::new(SMALL, custody);
+        grant_to_ann(&mut world, 60);
+        appoint(&mut world, LIAR as u8);
+        let frozen = world.groups[0].replica().clock().last();
+        world.rewrite = Box::new(move |from, it| {
+            let (LIAR, Packet::Raft(header, entries)) = (from, it) else { return true };
+            match &mut header.message {
+                Message::Append { prev, .. } => {
+                    for (entry, nth) in entries.iter_mut().zip(prev.index.number()..) {
+                        entry.stamp = frozen.plus(nth);
+                    }
+                }
+                Message::Conflict { term: quorate::id::Term::ZERO, round, .. } => *round = lie,
+                _ => {}
+            }
+            true
+        });
+        let seconds = seconds_until_free(&mut world, if is_busy { 1 } else { 58 }, |world| {
+            world.submit(acquire("door", "bob", 1));
+        });
+        assert!(seconds.is_some_and(|it| (58..129).contains(&it)), "{seconds:?}");
+    }
+}
+
+#[test]
+fn a_liar_cannot_use_the_wall_clock_of_a_member_that_has_just_started() {
+    for pause in [0, 1, 20, 200] {
+        let mut world = World::new(SMALL, custody);
+        for _ in 0..40 {
+            world.submit(acquire("other", "nobody", 0));
+            world.run(5);
+        }
+        grant_to_ann(&mut world, 600);
+        world.clocks_set_by = HOUR;
+        (0..3).for_each(|at| world.reboot(at, custody()));
+        world.run(pause);
+        world.forge(vec![Body::Due(Command::Lease(lease::Command::Expire))], world.stamp());
+        world.is_up[LIAR] = false;
+        world.run(2_000);
+        assert!(!is_bob_granted(&mut world), "after {pause} ms");
+    }
+}
+
+#[test]
+fn a_quiesced_group_sends_nothing_whatever_the_wall_clocks_show() {
+    use quorate::{
+        group::Group,
+        replica::{self, Replica},
+    };
+    for (all, first) in [(0, 0), (0, HOUR), (0, -HOUR), (HOUR, 0), (-HOUR, 0)] {
+        let mut world = World::founded(SMALL, custody, 0, Span::millis(150));
+        for group in &mut world.groups {
+            let mut raft = group.replica().raft().config().clone();
+            raft.rests = true;
+            let (clock, roster) = Default::default();
+            let replica = Replica::new(replica::Config { raft, clock, roster }, custody());
+            *group = Group::quiescing(replica.unwrap()).unwrap();
+        }
+        world.tell_charter();
+        world.run(1_000);
+        (world.clocks_set_by, world.first_clock_set_by) = (all, first);
+        grant_to_ann(&mut world, 600);
+        world.run(5_000);
+        assert!(world.groups.iter().all(|it| it.replica().raft().is_quiesced()));
+        world.passes = Box::new(move |from, _, _| panic!("{from} sends, with {all} and {first}"));
+        let position = world.position;
+        for _ in 0..60 {
+            (0..4).for_each(|at| world.step(at, Input::Tick));
+            world.run(1_000);
+        }
+        assert_eq!(world.position, position);
+    }
+}

@@ -2,9 +2,9 @@
 
 use super::*;
 use quorate::__private::sandbox::{Link, Note, Setting};
-use quorate::Event;
 use quorate::lease::{self, Name, Response, Table};
-use quorate::member::Output;
+use quorate::member::{Output, client};
+use quorate::{Event, Machine};
 
 type Class = fn(lease::Command) -> Request<lease::Command>;
 type Mixed = Hybrid<Table, TestKeys>;
@@ -124,6 +124,7 @@ fn members_that_boot_before_their_clocks_are_set_give_no_lease_twice() {
         }
         assert_lease_lasts(group, class, |group| {
             set_all(group, RIGHT);
+            group.run(Span::millis(100));
             reboot(group, leader(group));
         });
     }
@@ -195,4 +196,151 @@ fn frequent_critical_commands_make_no_lease_longer() {
         }
         assert!(group.now.mono.since(granted) > Span::secs(59), "with {latency:?}");
     }
+}
+
+/// Right clocks, clocks that NTP barely keeps, one wrong clock, and only wrong ones.
+const WALLS: [[Setting; 4]; 4] = [
+    [RIGHT; 4],
+    [
+        Setting::Ahead(-120_000),
+        Setting::Ahead(120_000),
+        Setting::Ahead(120_000),
+        Setting::Ahead(-120_000),
+    ],
+    [Setting::Ahead(YEAR), RIGHT, RIGHT, RIGHT],
+    WILD,
+];
+
+/// How often the leader changes in 50 s under load, beside a lease. After a minute any leader of a hybrid group hands over.
+fn changes_on_a_wan<M: Leasing>(walls: [Setting; 4], class: Class, jitter: Span) -> usize {
+    let config = Sandbox::<M>::config(4).with_election_timeout(Span::secs(1));
+    let group = &mut Sandbox::<M>::new(&config, table(), 1).unwrap();
+    group.hosts.iter_mut().for_each(|it| it.link.latency = Span::millis(75));
+    group.jitter = jitter;
+    group.run(Span::secs(5));
+    assert!(is_granted(group, class, "ann"));
+    let first = leader(group);
+    (0..4).for_each(|at| set(group, (first + at) % 4, walls[at]));
+    let (mut last, mut changes) = (group.node_at(first), 0);
+    for _ in 0..2_500 {
+        for (user, class) in [(0, class), (1, Request::Normal), (2, Request::Normal)] {
+            if group.users[user].client.deadline().is_none() {
+                let request = class(lease::Command::Expire);
+                group.step_user(user, client::Input::Ask(&request)).unwrap();
+            }
+        }
+        group.run(Span::millis(20));
+        let leader = member(group, 0).leader().unwrap_or(last);
+        changes += usize::from(std::mem::replace(&mut last, leader) != leader);
+    }
+    changes
+}
+
+#[test]
+fn round_trips_of_300_ms_replace_no_leader_of_raft() {
+    let changes =
+        WALLS.map(|it| changes_on_a_wan::<Raft<Table>>(it, Request::Normal, Span::millis(20)));
+    assert_eq!(changes, [0; 4]);
+}
+
+#[test]
+fn round_trips_of_300_ms_replace_no_leader_of_a_hybrid_group() {
+    let changes = WALLS.map(|it| changes_on_a_wan::<Mixed>(it, Request::Normal, Span::millis(20)));
+    assert_eq!(changes, [0; 4]);
+}
+
+#[test]
+fn round_trips_of_300_ms_replace_no_leader_beside_critical_commands() {
+    let changes =
+        WALLS.map(|it| changes_on_a_wan::<Mixed>(it, Request::Critical, Span::millis(20)));
+    assert_eq!(changes, [0; 4]);
+}
+
+#[test]
+fn an_idle_group_writes_nothing_whatever_the_wall_clocks_show() {
+    fn test<M: Leasing>(group: &mut Sandbox<M>, class: Class) {
+        group.ask(0, &class(lease::Command::Expire)).unwrap();
+        // The council's primary ends its turn.
+        group.run(Span::secs(70));
+        for walls in [WALLS[2], WILD, [Setting::Ahead(HOUR); 4], [Setting::In1970; 4]] {
+            let disks =
+                |it: &Sandbox<M>| Vec::from_iter(it.hosts.iter().map(|it| it.disk.durable.clone()));
+            let before = disks(group);
+            (0..4).for_each(|at| set(group, at, walls[at]));
+            group.run(Span::secs(30));
+            assert!(before == disks(group), "{walls:?}");
+        }
+    }
+    in_each_mode!(test);
+}
+
+#[test]
+fn timestamps_return_after_an_outage_although_the_leader_has_booted_in_1970() {
+    fn test<M: Leasing>(group: &mut Sandbox<M>, class: Class) {
+        assert!(is_granted(group, class, "ann"));
+        (0..4).for_each(|at| group.crash(at));
+        group.run(Span::secs(3_600));
+        restart_all(group);
+        group.run(Span::secs(5));
+        set(group, leader(group), Setting::In1970);
+        group.run(Span::secs(90));
+        assert!(group.members().all(|it| it.state().is_empty()));
+        assert!(is_granted(group, class, "bob"));
+        assert!(error(group) < Span::secs(1), "{:?}", error(group));
+    }
+    in_each_mode!(test);
+}
+
+#[test]
+fn timestamps_follow_the_majority_once_ntp_has_set_all_clocks_but_the_leaders() {
+    fn test<M: Leasing>(group: &mut Sandbox<M>, class: Class) {
+        // The leader's clock stays where all were, and is now an hour behind.
+        let wrong = leader(group);
+        (0..4).filter(|at| *at != wrong).for_each(|at| set(group, at, Setting::Ahead(HOUR)));
+        group.run(Span::secs(30));
+        assert!(is_granted(group, class, "ann"));
+        assert!(error(group) > Span::secs(3_599), "{:?}", error(group));
+    }
+    in_each_mode!(test);
+}
+
+#[test]
+fn a_group_goes_on_after_all_have_rebooted_with_wrong_clocks() {
+    fn test<M: Leasing>(group: &mut Sandbox<M>, class: Class) {
+        assert!(is_granted(group, class, "ann"));
+        for setting in WILD {
+            (0..4).for_each(|at| group.crash(at));
+            set_all(group, setting);
+            (1..4).for_each(|at| group.start(at).unwrap());
+            group.run(Span::secs(4));
+            assert!(!is_granted(group, class, "bob"), "{setting:?}");
+        }
+    }
+    in_each_mode!(test);
+}
+
+#[test]
+fn critical_and_normal_commands_on_a_wan_make_no_lease_longer() {
+    let seconds = [WALLS[0], WILD].map(|walls| {
+        let config = Sandbox::<Mixed>::config(4).with_election_timeout(Span::secs(1));
+        let group = &mut Sandbox::<Mixed>::new(&config, table(), 1).unwrap();
+        group.hosts.iter_mut().for_each(|it| it.link.latency = Span::millis(75));
+        group.jitter = Span::millis(20);
+        group.run(Span::secs(5));
+        assert!(is_granted(group, Request::Critical, "ann"));
+        let (granted, first) = (group.now.mono, leader(group));
+        (0..4).for_each(|at| set(group, (first + at) % 4, walls[at]));
+        while group.members().all(|it| !it.state().is_empty()) {
+            let classes: [Class; 3] = [Request::Critical, Request::Normal, Request::Normal];
+            for (user, class) in classes.into_iter().enumerate() {
+                if group.users[user].client.deadline().is_none() {
+                    let request = class(lease::Command::Expire);
+                    group.step_user(user, client::Input::Ask(&request)).unwrap();
+                }
+            }
+            group.run(Span::millis(20));
+        }
+        group.now.mono.since(granted).as_millis()
+    });
+    assert!(seconds.iter().all(|it| (59_000..63_000).contains(it)), "{seconds:?}");
 }
