@@ -126,7 +126,9 @@ impl Platform for Computer {
     fn limits(&self, usual: Limits) -> Limits {
         let members = self.slots.unwrap_or(usual.members);
         let snapshot = if self.has_low_limit { LOW_LIMIT } else { usual.snapshot };
-        let low = Limits { members, snapshot, entries: 256, batch: 32, window: 64, ..usual };
+        // As with the usual limits, a whole batch fits the log until that is compacted.
+        let low =
+            Limits { members, snapshot, entries: 256, runs: 64, batch: 32, window: 64, ..usual };
         if self.databases.is_some() {
             return Limits { entries: 96, runs: 32, batch: 8, window: 32, chunk: 256, ..low };
         }
