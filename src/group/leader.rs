@@ -56,7 +56,7 @@ impl Leaders {
     /// The leader that should go on, and the members that should not lead.
     pub(super) fn nomination(&self) -> (Option<Slot>, Members) {
         let spent = self.tenure.iter().filter(|it| !it.may_stay).map(|it| it.leader).collect();
-        let unfit = self.accused.and(self.blamed).and(spent);
+        let unfit = self.accused.and(self.blamed).and(self.withholders).and(spent);
         (self.tenure.map(|it| it.leader).filter(|it| !unfit.contains(*it)), unfit)
     }
 
@@ -68,8 +68,9 @@ impl Leaders {
         self.blamed = self.blamed.and(leader.into_iter().collect());
     }
 
-    /// The timestamps of this leader have made leases longer. `liars` is `f`.
+    /// Timestamps have made leases longer. If no leader is known, the last one may have raised the term to hide. `liars` is `f`.
     pub(super) fn blame_for_time(&mut self, leader: Option<Slot>, liars: usize) {
+        let leader = leader.or(self.tenure.map(|it| it.leader));
         let last: Members = leader.into_iter().collect();
         let all = self.withholders.and(last);
         self.withholders = if all.len() <= liars { all } else { last };
@@ -140,10 +141,6 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let Some(leader) = self.decided.leader().filter(|_| is_first && self.takes_part()) else {
             return Ok(());
         };
-        // The opening may have set this member's clock back. Its first entry would pass that on to all others.
-        if leader == self.me() && self.replica.is_measuring() && self.awaits_words() {
-            return Ok(());
-        }
         out.is_silent = false;
         self.replica.appoint(now, leader, self.opening().end.entry, out)
     }

@@ -55,11 +55,13 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
 
     /// Whether the log has no room for another opening, and this member has no snapshot at the last one. It then sends no report. The
     /// council would decide an opening that nobody can append, and after that no member could ever take a state that can be certified.
+    /// A member that has missed a compaction does report, because the others have more room.
     pub(super) fn must_report_with_state(&self) -> bool {
         let opening = self.opening();
         let has_state = self.snapshots.stored().is_some_and(|it| it.is_at(&opening.end));
         opening.is_checkpoint
             && !has_state
+            && self.replica.raft().log().start().index >= self.checkpoint().at.entry.index
             && self.certified.ends_at(&opening.end)
             && !self.replica.raft().has_room_for_opening(opening.epoch.saturating_add(1))
     }

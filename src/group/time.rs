@@ -55,7 +55,6 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         };
         if self.decided.members().without(self.me()).contains(*from) {
             self.words.hear(now.mono.max(self.schedule.now()), *from, word);
-            self.replica.note_speaker(*from);
         }
         true
     }

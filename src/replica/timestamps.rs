@@ -174,11 +174,6 @@ impl<S: StateMachine> Replica<S> {
         self.timestamps.steady.start(last);
     }
 
-    /// This member sends words, so it accepts a timestamp that it has refused once it has heard the others.
-    pub(crate) const fn note_speaker(&mut self, from: Slot) {
-        self.timestamps.note_program(from, true);
-    }
-
     /// Whether this member's clock has reached a timestamp, or another member has vouched for that.
     pub(crate) fn has_reached(&self, now: Instant, stamp: Stamp) -> bool {
         let Timestamps { steady, vouched, .. } = &self.timestamps;

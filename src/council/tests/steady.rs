@@ -1,8 +1,9 @@
 //! With a steady clock, neither the wall clocks nor the primary decide how long a lease lasts.
 
 use super::timed_net::{ALL, Asked, EPOCH, MS, Net, SECOND, acquire, read};
+use crate::council::Work;
 use crate::hlc::Stamp;
-use crate::lease::Response;
+use crate::lease::{Command, Response};
 use crate::time::Span;
 
 const LEASE: Span = Span::secs(10);
@@ -195,4 +196,28 @@ fn an_idle_group_sends_nothing_whatever_the_wall_clocks_show() {
         net.clocks = clocks;
         net.pass(600 * SECOND);
     }
+}
+
+// The raise is in no checkpoint, so the members restart with rules 7. The new view carries it, with a timestamp that is far ahead now.
+#[test]
+fn a_group_that_has_raised_its_rules_goes_on_after_an_outage_with_clocks_that_are_behind() {
+    let mut net = Net::new(MS);
+    ALL.into_iter().for_each(|at| net.start_with_rules_7(at));
+    net.pass(SECOND);
+    ask(&mut net, &Asked { work: Work::Command(Command::Expire), ..read(9, 1) });
+    net.pass(SECOND);
+    ask(&mut net, &acquire(1, 1, Span::secs(600)));
+
+    // Two members lose power first, and the others leave the view.
+    net.loses = |from, to, _| from < 2 || to < 2;
+    net.ask(0, &[2, 3], &read(9, 2));
+    net.pass(5 * SECOND);
+    net.clocks = [Some(-YEAR); 4];
+    net.loses = |_, _, _| false;
+    ALL.into_iter().for_each(|at| net.start_with_rules_7(at));
+
+    let bob = acquire(2, 1, LEASE);
+    net.ask(0, &ALL, &bob);
+    assert!(net.wait_for(&bob, 60 * SECOND).is_some());
+    assert!(!is_granted(&net, &bob));
 }

@@ -2,6 +2,7 @@
 //! its deadline.
 
 use super::{Bytes, config, name};
+use crate::codec::{Malformed, NoRoom, Sink};
 use crate::council::{Council, Input, Output, Request, Work};
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Digest, Index, Members, Slot, View};
@@ -11,6 +12,8 @@ use crate::pbft::{
     self, Checkpoint, Message, NewView, Pbft, Phase, Receipt, Stable, Value, Verified, ViewChange,
     Vote,
 };
+use crate::rules::RulesNumber;
+use crate::state_machine::{Position, StateMachine};
 use crate::time::{Instant, Now, Span, Wall};
 use std::collections::BTreeMap;
 use std::vec::Vec;
@@ -40,7 +43,7 @@ type Replies = BTreeMap<usize, (u64, Option<Response>)>;
 
 pub(super) struct Net {
     pub(super) now: u64,
-    pub(super) members: Vec<Council<Table>>,
+    pub(super) members: Vec<Council<Leases>>,
     /// How far each civil clock is ahead. `None`: the member has none.
     pub(super) clocks: [Option<i64>; 4],
     /// How long a packet takes from one member to another, and how long a write takes.
@@ -62,9 +65,55 @@ pub(super) fn slot(at: usize) -> Slot {
     Slot::new(u8::try_from(at).unwrap())
 }
 
-fn member(at: usize) -> Council<Table> {
-    let table = Table::new(lease::Config::default(), crate::limits::BOARD);
-    Council::new(config(slot(at).number()), table).unwrap()
+/// The lease table. If it has a rules number, [`Command::Expire`] raises that to 8.
+#[derive(Clone)]
+pub(super) struct Leases {
+    table: Table,
+    rules: Option<RulesNumber>,
+}
+
+impl Leases {
+    fn new(rules: Option<RulesNumber>) -> Self {
+        Self { table: Table::new(lease::Config::default(), crate::limits::BOARD), rules }
+    }
+}
+
+impl StateMachine for Leases {
+    type Command = Command;
+    type Response = Response;
+
+    const MEASURES_TIME: bool = true;
+
+    fn apply(&mut self, at: Position, command: &Command) -> Response {
+        self.table.apply(at, command)
+    }
+
+    fn apply_for(&mut self, client: ClientId, at: Position, command: &Command) -> Response {
+        if *command == Command::Expire {
+            self.rules = self.rules.map(|_| RulesNumber::EIGHTH);
+        }
+        self.table.apply_for(client, at, command)
+    }
+
+    fn due(&self) -> Option<(Stamp, Command)> {
+        self.table.due()
+    }
+
+    fn rules_number(&self) -> Option<RulesNumber> {
+        self.rules
+    }
+
+    fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        self.table.snapshot(sink)
+    }
+
+    fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+        self.table.restore(bytes)
+    }
+}
+
+fn member(at: usize) -> Council<Leases> {
+    Council::new(config(slot(at).number()), Leases::new(None)).unwrap()
 }
 
 fn digest_of(requests: &[Asked]) -> Digest {
@@ -111,8 +160,14 @@ impl Net {
     pub(super) fn start_on_a_wan(&mut self, at: usize) {
         let mut config = config(slot(at).number());
         (config.pbft.timeout, config.pbft.resend) = (Span::secs(3), Span::millis(300));
-        let table = Table::new(lease::Config::default(), crate::limits::BOARD);
-        self.members[at] = Council::new(config, table).unwrap().with_steady_clock();
+        self.members[at] = Council::new(config, Leases::new(None)).unwrap().with_steady_clock();
+    }
+
+    /// Starts a member anew with rules 7. It replays what it has written, and has no snapshot.
+    pub(super) fn start_with_rules_7(&mut self, at: usize) {
+        let state = Leases::new(Some(RulesNumber::SEVENTH));
+        self.members[at] = Council::new(config(slot(at).number()), state).unwrap();
+        self.written[at].iter().for_each(|it| self.members[at].replay(it));
     }
 
     /// Before the first step: this member does not apply the rules for a state that measures time.

@@ -461,3 +461,65 @@ fn a_quiesced_group_sends_nothing_whatever_the_wall_clocks_show() {
         assert_eq!(world.position, position);
     }
 }
+
+/// The liar names the next term, so that the others know no leader.
+fn raise_term(world: &mut World<Custody>) {
+    let term = world.groups[0].replica().raft().term().next().unwrap();
+    let message = Message::VoteReply { term, granted: false };
+    let header = quorate::replica::Header { message, early: false, bare: false };
+    (0..LIAR).for_each(|to| world.deliver(LIAR, to, Packet::Raft(header, vec![])));
+}
+
+#[test]
+fn a_liar_that_dates_back_and_hides_behind_the_next_term_keeps_no_lease_alive() {
+    let mut world = World::new(SMALL, custody);
+    grant_to_ann(&mut world, 60);
+    let seconds = seconds_until_free(&mut world, 50, |world| {
+        backdate(world);
+        raise_term(world);
+    });
+    assert!(seconds.is_some_and(|it| it < 130), "{seconds:?}");
+}
+
+#[test]
+fn a_liar_that_has_dated_back_is_not_appointed_while_the_lease_lasts() {
+    let mut world = World::new(SMALL, custody);
+    grant_to_ann(&mut world, 60);
+    let seconds = seconds_until_free(&mut world, 50, |world| {
+        backdate(world);
+        world.run(1_000);
+        // The liar unseats each correct leader, and reports before this member.
+        world.is_heard[2] = false;
+        for _ in 0..8 {
+            raise_term(world);
+            world.critical(BOB, acquire("door", "bob", 1));
+            world.run(400);
+            assert_ne!(world.charter.leader().map(|it| it.position()), Some(LIAR));
+        }
+        world.is_heard[2] = true;
+    });
+    assert!(seconds.is_some_and(|it| it < 130), "{seconds:?}");
+}
+
+/// The followers start from the last timestamp, which is 100 s before the one of the entry.
+#[test]
+fn a_leader_whose_entry_all_restarted_followers_refuse_stops_no_group() {
+    let mut world = World::new(SMALL, custody);
+    world.delay = 1;
+    grant_to_ann(&mut world, 600);
+    world.run(100_000);
+    let leader = world.leader().unwrap();
+    let others = Vec::from_iter((0..4).filter(|it| *it != leader));
+    others.iter().for_each(|at| world.is_up[*at] = false);
+    assert!(world.submit(acquire("first", "ann", 600)));
+    world.run(50);
+    for at in &others {
+        world.is_up[*at] = true;
+        world.reboot(*at, custody());
+    }
+    assert!((0..10).any(|_| {
+        world.submit(acquire("second", "ann", 600));
+        world.run(1_000);
+        world.groups[others[0]].replica().state().table().lease(&name("second")).is_some()
+    }));
+}

@@ -150,3 +150,31 @@ fn a_short_log_that_has_room_for_a_command_is_accepted() {
     }
     assert!(refusal(Limits { entries: 15, runs: 8, batch: 1, ..SMALL }).is_some());
 }
+
+/// Member 0 has missed a compaction, so its log is full before those of the others. The group needs its reports.
+#[test]
+fn a_member_with_a_longer_log_lets_the_others_shrink_a_state_that_fits_no_snapshot() {
+    let mut world = World::new(Limits { snapshot: 4_096, chunk: 1_024, ..SMALL }, Size::default);
+    let resizes = |world: &mut World<Size>, size| {
+        let at = world.critical(ANN, size);
+        world.run(1_500);
+        world.response(1, ANN, at).is_some()
+    };
+    world.store_delay[0] = 1 << 40;
+    while !world.charter.opening().is_checkpoint {
+        assert!(resizes(&mut world, 1));
+    }
+    world.is_up[0] = false;
+    assert!(resizes(&mut world, 10_000));
+    world.flights.retain(|it| it.0 < 1 << 39);
+    world.store_delay[0] = 0;
+    world.is_up[0] = true;
+    world.restart(0, Size::default());
+    world.run(2_000);
+    world.is_up[3] = false;
+
+    (0..15).for_each(|_| _ = resizes(&mut world, 10_000));
+    let at = world.critical(ANN, 1);
+    world.run(60_000);
+    assert!(world.response(1, ANN, at).is_some());
+}
