@@ -3,7 +3,7 @@
 //! Such a member sends no [words](crate::steady::Word). It takes timestamps from its wall clock, and holds the time back after a step of
 //! that clock. From rules 7 on, it answers the questions of a member that has rebooted.
 //!
-//! - This member asks such members in their own form, and takes their answers as words.
+//! - This member asks such members in their own form, and takes their answers as words. Those hold for 10 s, whatever the logs.
 //! - It answers their questions, and tells them while its time is behind its wall clock.
 //! - Below rules 7, or if the host passes no questions on, nobody could answer. This member then believes its wall clock at its start, as
 //!   those programs do.
@@ -15,7 +15,7 @@ use crate::id::{EntryId, Members, Slot};
 use crate::machine::Outbox;
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
-use crate::steady::{self, Word};
+use crate::steady::{self, Reading};
 use crate::time::{Now, Span, Wall};
 
 /// Stands for [`HeldBack::by`] in the questions of a member that also sends words. Only older programs answer these.
@@ -163,12 +163,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                     out.out.push(Output::HeldBack { to: Members::only(from), word });
                 }
             }
-            // Such a program has one time for a whole epoch, whatever its log.
             Reason::Answer(_) if word.epoch >= last.term.epoch() => {
                 let time = Stamp::at_millis(word.wall.saturating_sub(word.by)).time();
                 let time = time.after(self.replica.steady_clock().headroom());
-                let word = Word { last, time, wall: None, is_question: false };
-                self.words.hear(now.mono.max(self.schedule.now()), from, word);
+                let time = Reading::new(time, now.mono.max(self.schedule.now()));
+                self.words.hear_older(from, last, time);
             }
             Reason::Answer(_) => {}
         }

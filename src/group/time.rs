@@ -85,7 +85,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         out: &mut GroupOutbox<'_, X>,
     ) {
         let own = self.listener();
-        self.words.forget_before(own.last.term.epoch());
+        self.words.forget_before(now.mono, own.last.term.epoch());
         self.replica.accept_stamps_until(self.words.vouched(now.mono, &own));
         let follows_wall = self.follow_wall_as_older_programs(now);
         let raft = self.replica.raft();

@@ -41,9 +41,20 @@ struct Heard {
     time: Reading,
     /// Whether that time was far behind the sender's wall clock.
     is_behind: bool,
+    /// Whether the sender is an older program, whose time does not depend on its log.
+    is_older: bool,
 }
 
 impl Heard {
+    /// Whether this is the answer of an older program, and no further question would be due yet.
+    fn holds_for_any_log(&self, now: Instant) -> bool {
+        self.is_older && now.since(self.time.at) <= RARELY
+    }
+
+    fn counts_for(&self, now: Instant, own: EntryId) -> bool {
+        self.holds_for_any_log(now) || (self.is_fresh(now) && contains(self.last, own))
+    }
+
     fn is_fresh(&self, now: Instant) -> bool {
         now.since(self.time.at) <= FRESH
     }
@@ -76,11 +87,20 @@ impl Words {
     /// Keeps the word of another member.
     pub(crate) fn hear(&mut self, now: Instant, from: Slot, word: Word) {
         let is_behind = word.wall.is_some_and(|it| it.since(word.time) > FAR);
-        let heard = Heard { last: word.last, time: Reading::new(word.time, now), is_behind };
+        let time = Reading::new(word.time, now);
+        self.keep(from, Heard { last: word.last, time, is_behind, is_older: false });
+        self.owes |= word.is_question;
+    }
+
+    /// Keeps the answer of an older program. `last` is the end of this member's log.
+    pub(crate) fn hear_older(&mut self, from: Slot, last: EntryId, time: Reading) {
+        self.keep(from, Heard { last, time, is_behind: false, is_older: true });
+    }
+
+    fn keep(&mut self, from: Slot, heard: Heard) {
         // There is room for each slot that a member can have.
         let _ = self.heard.insert(from, heard);
         self.answered = self.answered.with(from);
-        self.owes |= word.is_question;
     }
 
     /// Lets this member speak, although nobody has asked.
@@ -89,8 +109,8 @@ impl Words {
     }
 
     /// Forgets the words of logs that lack the opening of this epoch.
-    pub(crate) fn forget_before(&mut self, epoch: u32) {
-        self.heard.retain(|_, it| it.last.term.epoch() >= epoch);
+    pub(crate) fn forget_before(&mut self, now: Instant, epoch: u32) {
+        self.heard.retain(|_, it| it.last.term.epoch() >= epoch || it.holds_for_any_log(now));
     }
 
     /// The highest time that `f + 1` members have reached. This member is at `own_time`.
@@ -122,7 +142,7 @@ impl Words {
         if !own.is_measuring {
             clock.questions.drop_needless();
         }
-        let counts = |it: &Heard| it.is_fresh(now.mono) && contains(it.last, own.last);
+        let counts = |it: &Heard| it.counts_for(now.mono, own.last);
         if let Some(time) = self.reached(now.mono, own, clock.reach(now, own.is_idle), counts) {
             self.owes |= clock.rise(now.mono, time);
         }

@@ -3,7 +3,7 @@
 use super::support::{DUE, Group, add, group, leader, led_group, open, submit};
 use quorate::event::Ignored;
 use quorate::hlc::Stamp;
-use quorate::id::{ClientId, EntryId, Index, Slot};
+use quorate::id::{ClientId, EntryId, Index, Slot, Term};
 use quorate::limits::{BOARD, Limits};
 use quorate::replica::{
     Body, Config, Entry, Header, Input, Outcome, Output, RecoverError, Replica,
@@ -515,7 +515,10 @@ fn refused_timestamps_of_an_old_leader_do_not_count_against_the_new_one() {
     let mut answers = 0;
     while !group.flights.is_empty() {
         answers += usize::from(group.flights[0].to == Slot::new(new));
-        assert!(!group.flights[0].packet.header.early, "{}", group.flights[0].packet);
+        // In a word about the time, which has term zero, the flag means a question.
+        let Header { message, early, .. } = group.flights[0].packet.header;
+        let is_word = matches!(message, raft::Message::Conflict { term: Term::ZERO, .. });
+        assert!(is_word || !early, "{}", group.flights[0].packet);
         group.deliver_at(0);
     }
     assert!(answers >= 2 && group.machine(new).raft().leads());

@@ -76,6 +76,9 @@ fn a_follower_says_how_far_its_clock_differs_from_the_groups_time() {
     let leader = group.leader();
     let follower = (leader + 1) % 3;
     let mut clocks = |ahead: [u64; 2]| {
+        // The leader forgets the wall clocks that it has heard, so that no two count as wrong at once.
+        [leader, follower].into_iter().for_each(|at| set_ahead(&mut group.nodes[at], 0));
+        group.pass(2_000);
         set_ahead(&mut group.nodes[leader], ahead[0]);
         set_ahead(&mut group.nodes[follower], ahead[1]);
         submit(&mut group.nodes[leader], 1);
