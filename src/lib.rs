@@ -1,7 +1,7 @@
 //! Consensus groups as pure state machines.
 //!
 //! Each protocol is a [`Machine`]: `step(now, input, outbox)` changes its state and says what your program must write, send and
-//! answer. The library has no IO, clock or thread, needs no allocator, and has no third-party dependency.
+//! answer. The library has no IO, clock or thread. By default it has no third-party dependency. With the crate `heapless` it needs no allocator.
 //!
 //! To replicate a state machine on servers, begin with the crate `quorate-tokio` or `quorate-std`. They bring sockets, disks and
 //! clients. Use this crate alone on a microcontroller, or in an event loop with its own network and disk. Begin with [`member`]: a whole

@@ -29,8 +29,7 @@ fn each_family_reaches_its_situation_and_repeats_its_run() {
         ("limits", "the data are at their limit"),
     ];
     for (name, line) in situations {
-        // Not every family has a switch.
-        let families = Families::named(name).unwrap_or(Families::NONE);
+        let families = Families::named(name).unwrap();
         let run = |seed| run_nodes_with(families, seed, Kind::Raft, true);
         let found = (1..9).map(run).find(|it| it.story.as_ref().unwrap().contains(line));
         let first = found.unwrap_or_else(|| panic!("no run with {name} logs \"{line}\""));

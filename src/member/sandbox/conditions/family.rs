@@ -78,21 +78,20 @@ impl Families {
         Family::ALL.into_iter().filter(move |it| self.has(*it))
     }
 
-    /// The switches whose names this text lists between commas. `all` stands for every name.
+    /// The families whose names this text lists between commas. `all` stands for those that need a switch.
     #[must_use]
     pub fn named(names: &str) -> Option<Self> {
         names.split(',').try_fold(Self::NONE, |set, name| {
-            let is_meant = |it: &Family| {
-                ["all", it.name()].iter().any(|it| it.eq_ignore_ascii_case(name.trim()))
-            };
-            let mut meant = Family::SWITCHED.into_iter().filter(is_meant).peekable();
-            meant.peek()?;
-            Some(meant.fold(set, Self::with))
+            let is_called = |it: &str| it.eq_ignore_ascii_case(name.trim());
+            if is_called("all") {
+                return Some(Family::SWITCHED.into_iter().fold(set, Self::with));
+            }
+            Family::ALL.into_iter().find(|it| is_called(it.name())).map(|it| set.with(it))
         })
     }
 
-    /// Those of one seed with these switches: one of the switched families, and each other one in a third of the seeds. With all of them
-    /// at once, few commands would be answered.
+    /// The families of one seed: certainly one of these. A third of the seeds have each other one of these, and each that needs no switch.
+    /// With all of them at once, few commands would be answered.
     #[must_use]
     pub fn of_seed(self, seed: u64) -> Self {
         let rng = &mut Rng::new(!seed);

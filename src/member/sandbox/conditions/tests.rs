@@ -54,6 +54,7 @@ fn switches_are_read_as_they_are_written() {
     assert!(all.iter().eq(Family::SWITCHED));
     assert_eq!(Families::named(&all.to_string()), Some(all));
     assert_eq!(Families::named("Changes, changes"), Some(Families::NONE.with(Family::Changes)));
+    assert_eq!(Families::named("limits"), Some(Families::NONE.with(Family::Limits)));
     assert_eq!([Families::named("changes,clocks"), Families::named("")], [None; 2]);
 }
 

@@ -20,8 +20,8 @@ use std::time::Duration;
 pub(super) const NO_OPERATOR: &str = "members of the group may lie, so only its operator changes them; call `signed_by` with the key that the \
     configuration has as `operator`";
 
-const BY_DIRECTORY: &str = "nodes of this cluster may lie, so only its directory says which of them have a group, and each epoch \
-    begins with another leader; read and change the directory with `Group::operate` of `quorate-std`, or with `quorate cluster`";
+const BY_DIRECTORY: &str = "nodes of this cluster may lie, so only its directory says which of them have a group, and the council \
+    appoints each leader; read and change the directory with `Group::operate` of `quorate-std`, or with `quorate cluster`";
 
 /// One request. The runtime calls [`next`](Self::next) until it is done.
 #[derive(Debug)]

@@ -58,8 +58,8 @@ impl<A: Application> Group<A> {
         self.run(self.router.remove_member(node)?).map(drop)
     }
 
-    /// Hands Raft's leadership to a member, and waits until it leads. In a hybrid group it leads until the next critical command,
-    /// because each epoch begins with another leader.
+    /// Hands Raft's leadership to a member, and waits until it leads. In a hybrid group the council appoints the leader of each
+    /// epoch, so another member may lead after a critical command.
     ///
     /// # Errors
     /// [`Failure`]. A group with PBFT alone refuses.
