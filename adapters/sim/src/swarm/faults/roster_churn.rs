@@ -207,8 +207,9 @@ impl<H: Hosted> Schedule<H> {
             if !self.world.members[slot.position()].is_lost {
                 continue;
             }
+            // Also if all others that stay are lost too. The last of them is then replaced.
             if roster.check(&Command::Dismiss(member.life)).is_ok() {
-                return self.request_removal(leader, member.life);
+                return self.act(Act::Dismiss(leader as u8, member.life), None, leader as u8);
             }
             let replaces = Some(member.life.incarnation);
             return self.request_admission(leader, next_incarnation(member.life), replaces);
