@@ -8,18 +8,24 @@ use crate::machine::Refused;
 impl Raft {
     #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn check_proposal(&self, count: u32) -> Result<(), Refused> {
-        let last = self.log.last().index;
         if self.is_transferring() {
             Err(Refused::Transferring)
         } else if count == 0 {
             Err(Refused::Meaningless)
         } else if count as usize > self.config.limits.batch {
             Err(Refused::Full(Limit::Batch))
-        } else if self.last_index_with_room(self.term, last, None).above(last) < u64::from(count) {
+        } else if self.room_for_proposals() < u64::from(count) {
             Err(Refused::Full(Limit::Entries))
         } else {
             Ok(())
         }
+    }
+
+    /// How many more entries this member could propose.
+    #[cfg_attr(feature = "alloc", inline(always))]
+    pub(crate) fn room_for_proposals(&self) -> u64 {
+        let last = self.log.last().index;
+        self.last_index_with_room(self.term, last, None).above(last)
     }
 
     /// The highest index up to which the log has room for entries of `term` after the entry at `before`.

@@ -1,14 +1,14 @@
 //! Automatic snapshots: when a replica compacts its log, and when it does not.
 
-use super::support::{Group, add, group, led_group, open, submit};
+use super::support::{Group, add, group, leader, led_group, open, setup, submit};
 use quorate::Machine;
 use quorate::hlc::Stamp;
 use quorate::id::{EntryId, Index, Slot, Term};
-use quorate::limits::BOARD;
+use quorate::limits::{BOARD, Limits};
 use quorate::raft;
 use quorate::replica::{Body, Config, Entry, Header, Input, Output, Replica};
 use quorate::time::{Instant, Now, Span, Wall};
-use quorate_sim::raft::step_vec;
+use quorate_sim::raft::{Setup as RaftSetup, step_vec};
 use quorate_sim::replica::Ask;
 
 /// The index up to which a member has a durable snapshot.
@@ -140,14 +140,15 @@ fn a_follower_without_room_for_other_terms_compacts_even_a_few_entries() {
     assert_eq!(snapshots_after(most + 1, 0), 0, "no entry is committed");
 }
 
-// Otherwise the follower would have to start again with the next snapshot, forever.
-#[test]
-fn a_leader_that_sends_a_snapshot_compacts_only_when_its_log_is_three_quarters_full() {
-    let (mut group, leader) = led_group(3);
+/// How many entries the log of a leader has when it compacts, although a follower still receives the former snapshot.
+fn entries_beside_a_transfer(limits: Limits) -> usize {
+    let mut group = Group::new(3, setup(RaftSetup { seed: 1, limits, ..RaftSetup::of(3) }));
+    group.pass(Span::millis(400));
+    let leader = leader(&group);
     let [other, behind] = [(leader + 1) % 3, (leader + 2) % 3];
     group.part(&[behind], &[leader, other]);
     (1..=8).for_each(|client| submit(&mut group, leader, &[open(client)]));
-    fill(&mut group, leader, BOARD.entries / 2);
+    fill(&mut group, leader, limits.entries / 2);
     let first = stored(&group, leader);
     assert!(first > 0);
     group.heal();
@@ -156,10 +157,25 @@ fn a_leader_that_sends_a_snapshot_compacts_only_when_its_log_is_three_quarters_f
         assert!(group.deliver(leader, behind) || group.deliver(behind, leader));
     }
     group.cut_one_way(leader, behind);
-    let end = first as usize + BOARD.entries / 4 * 3;
-    fill(&mut group, leader, end - 1);
-    assert!(group.machine(leader).raft().is_sending());
-    assert_eq!(stored(&group, leader), first);
-    fill(&mut group, leader, end);
-    assert!(stored(&group, leader) > first);
+    let mut entries = 0;
+    while stored(&group, leader) == first {
+        assert!(group.machine(leader).raft().is_sending());
+        entries += 1;
+        fill(&mut group, leader, first as usize + entries);
+    }
+    entries
+}
+
+// Otherwise the follower would have to start again with the next snapshot, forever.
+#[test]
+fn a_leader_that_sends_a_snapshot_compacts_only_when_its_log_is_three_quarters_full() {
+    assert_eq!(entries_beside_a_transfer(Limits { runs: 4, ..BOARD }), BOARD.entries / 4 * 3);
+}
+
+// Otherwise a follower that never stores the snapshot would stop the group.
+#[test]
+fn a_leader_that_sends_a_snapshot_compacts_before_it_refuses_a_batch() {
+    let limits = Limits { entries: 32, runs: 12, batch: 3, ..BOARD };
+    let room = limits.entries - (limits.runs - 1);
+    assert_eq!(entries_beside_a_transfer(limits), room - limits.batch + 1);
 }
