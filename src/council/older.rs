@@ -3,7 +3,8 @@
 //! A new group has rules 8 within seconds, but may grant a lease before. So a member ignores a step of its wall clock for a while. It must not
 //! do so for good, because a member that has restarted, or has an older program, follows the step and accepts no earlier timestamp.
 
-use crate::steady::Reading;
+use crate::hlc::Stamp;
+use crate::steady::{self, Reading};
 use crate::time::{Instant, Now, Span, Wall};
 
 /// For how long a member ignores that its wall clock was set forward.
@@ -14,10 +15,22 @@ pub(super) struct WallClock {
     /// What it showed when the member last followed it.
     followed: Option<Reading>,
     ignored_since: Option<Instant>,
+    is_useless: bool,
 }
 
 impl WallClock {
-    pub(super) const UNSEEN: Self = Self { followed: None, ignored_since: None };
+    pub(super) const UNSEEN: Self = Self { followed: None, ignored_since: None, is_useless: false };
+
+    /// Compares the wall clock with the last timestamp that was executed. Right clocks are at most `max_offset` behind that.
+    pub(super) fn compare(&mut self, now: Now, last: Stamp, max_offset: Span) {
+        let is_far_behind = |wall: Wall| last.time().since(wall) > max_offset.times(4);
+        self.is_useless = now.wall.is_some() && steady::wall_of(now).is_none_or(is_far_behind);
+    }
+
+    /// Whether the wall clock is far behind the log, or beyond all dates. It then allows no timestamp.
+    pub(super) const fn is_useless(&self) -> bool {
+        self.is_useless
+    }
 
     /// What the wall clock shows now, unless it was set.
     pub(super) fn expected(&self, now: Instant) -> Option<Wall> {

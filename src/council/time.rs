@@ -5,7 +5,8 @@
 //! - A member leaves the view of a primary whose timestamps make leases longer.
 //!
 //! Programs up to version 0.1.2 check timestamps against their wall clocks, and could not follow a time that is behind those. So the rule applies
-//! from rules 8 on. `older.rs` and `pbft/stamps.rs` have what holds until then.
+//! from rules 8 on. `older.rs` and `pbft/stamps.rs` have what holds until then. Below rules 8 it also applies to a member whose
+//! [wall clock is useless](WallClock::is_useless). Otherwise a wrong date would stop the group, and with it the raise.
 //!
 //! A word travels as a [`Status`] of the highest view, which no member reaches. So each host that passes a status on passes words on too.
 //!
@@ -82,8 +83,8 @@ impl<S: StateMachine> Council<S> {
 
     #[inline]
     fn is_steady(&self) -> bool {
-        !S::IGNORES_TIME
-            && (self.time.is_chosen || self.machine.rules_number() >= Some(RulesNumber::EIGHTH))
+        let has_rules = || self.machine.rules_number() >= Some(RulesNumber::EIGHTH);
+        !S::IGNORES_TIME && (self.time.is_chosen || self.time.wall.is_useless() || has_rules())
     }
 
     /// Whether the steady clock must follow the log, because the rule applies or may come to.
@@ -113,14 +114,17 @@ impl<S: StateMachine> Council<S> {
     /// members do not know them.
     pub(super) fn stamping_time(&self, now: Now) -> Now {
         let now = Now { mono: self.now.max(now.mono), ..now };
+        let believable = Now { wall: steady::wall_of(now), ..now };
         let wall = if self.is_steady() {
             Some(self.time.steady.stamping_time(now))
         } else if S::IGNORES_TIME && (now.wall.is_some() || self.counts_stamps_up()) {
             let last = self.pbft.stamped().max(self.at.stamp).time();
             let lowest = last.before(self.pbft.config().max_offset.divided(2));
-            steady::wall_of(now).max(Some(lowest))
+            believable.wall.max(Some(lowest))
         } else if self.awaits_rule() {
-            self.time.wall.read(now, self.pbft.config().max_offset)
+            self.time.wall.read(believable, self.pbft.config().max_offset)
+        } else if self.keeps_steady_clock() {
+            believable.wall
         } else {
             now.wall
         };
@@ -189,6 +193,9 @@ impl<S: StateMachine> Council<S> {
     /// Lets the clock follow the words, and sends this member's word if one is due. `now` has the wall clock itself.
     #[inline]
     pub(super) fn watch_time<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
+        if self.keeps_steady_clock() {
+            self.time.wall.compare(now, self.at.stamp, self.pbft.config().max_offset);
+        }
         if self.is_steady() {
             self.exchange_words(now, out);
         } else if S::MEASURES_TIME {

@@ -41,6 +41,8 @@ pub struct Council<S: Service> {
     /// The keys of each member, and its policy for the rules number.
     pub settings: Vec<Settings>,
     pub micros: u64,
+    /// How far all wall clocks are ahead.
+    pub set_forward: Span,
 
     pub flights: VecDeque<Flight>,
     /// The packets that have left `flights`, also the lost ones.
@@ -84,6 +86,7 @@ impl<S: Service> Council<S> {
             configs,
             settings,
             micros: 1_000_000,
+            set_forward: Span::ZERO,
             flights: VecDeque::new(),
             sent: Vec::new(),
             has_invalid_packets: false,
@@ -107,7 +110,8 @@ impl<S: Service> Council<S> {
     }
 
     pub fn now(&self) -> Now {
-        at(self.micros)
+        let now = at(self.micros);
+        Now { wall: now.wall.map(|it| it.after(self.set_forward)), ..now }
     }
 
     pub fn config(&self, slot: u8) -> &Config {

@@ -1,6 +1,7 @@
 //! Four members of a group with PBFT alone, at the level of packets.
 
 mod clients;
+mod clocks;
 mod long_states;
 mod lost_disks;
 mod payloads;
@@ -20,6 +21,7 @@ use quorate_host::service::lease::{Answer, Query, table};
 use quorate_host::signing::{Reply, Request, payload_digest};
 use quorate_kit::drivers::{CLIENT, Council};
 use quorate_kit::{Kind, Plan};
+use serde::de::DeserializeOwned;
 
 /// A checkpoint follows after every four positions.
 pub(crate) fn plan() -> Plan {
@@ -47,7 +49,7 @@ fn list() -> Query {
 }
 
 /// The answer that two members give alike to the command with this number.
-fn agreed(sequence: u64, replies: &[Reply]) -> Option<Answered<Response, Answer>> {
+fn agreed<R: DeserializeOwned>(sequence: u64, replies: &[Reply]) -> Option<Answered<R, Answer>> {
     let mut client = broadcast::Client::<(), Vec<u8>>::new(broadcast::Config {
         members: Members::first(4),
         first: sequence - 1,

@@ -279,7 +279,7 @@ impl Deployment {
 
     /// Follows the advice of a refusal: restarts the nodes without `--keep-rules`, or else with `--force-rules`. Returns whether
     /// there was anything left to do.
-    pub(super) fn raise_rules(&mut self) -> Result<bool, Violation> {
+    pub(in crate::nodes) fn raise_rules(&mut self) -> Result<bool, Violation> {
         let next = if self.rules == Policy::Keep { Policy::Raise } else { Policy::Force };
         if std::mem::replace(&mut self.rules, next) == next {
             return Ok(false);
