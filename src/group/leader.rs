@@ -15,6 +15,7 @@ use super::outbox::GroupOutbox;
 use super::{Command, Group, HashFunction, Mode, Output};
 use crate::id::{Members, Slot};
 use crate::machine::{Outbox, Refused};
+use crate::quorum::Vote;
 use crate::raft::Message;
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
@@ -107,11 +108,21 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     /// Whether a member that has withheld time sends entries without being appointed. Followers cannot check an election, so a liar could
-    /// set their clocks back in each epoch.
-    pub(super) fn is_withholder_back(&self, from: Slot, message: &Message) -> bool {
-        self.leaders.withholders.contains(from)
+    /// set their clocks back in each epoch. A refusal is of no use once a quorum of the others has entries of that term. It would then only
+    /// leave this member behind, perhaps beside a correct leader that it has blamed alone. So it asks for their words.
+    pub(super) fn refuses_withholder(&mut self, from: Slot, message: &Message) -> bool {
+        let is_back = self.leaders.withholders.contains(from)
             && self.decided.leader() != Some(from)
-            && matches!(message, Message::Append { .. })
+            && matches!(message, Message::Append { .. });
+        if !is_back {
+            return false;
+        }
+        let followers = self.words.with_entries_of(message.term());
+        let refuses = self.replica.raft().vote_of(|it| Some(followers.contains(it))) != Vote::Won;
+        if refuses {
+            self.replica.steady_clock_mut().questions.ask();
+        }
+        refuses
     }
 
     /// Notes whether the leader works. Each opening restarts the election timer, so under many critical commands only this finds a dead leader.

@@ -132,7 +132,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                 let end = self.opening().end.entry.index;
                 let known = self.decided.known(self.replica.state().group_version());
                 if is_forged::<S>(header, entries, (end, known))
-                    || self.is_withholder_back(from, &header.message)
+                    || self.refuses_withholder(from, &header.message)
                 {
                     out.event(Event::Ignored { from, why: Ignored::Impossible });
                 } else if !entries.is_empty() && !self.schedule.is_steady() && !self.has_room() {

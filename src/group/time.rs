@@ -7,7 +7,7 @@
 //! - If the members are far behind their wall clocks and measure nothing, the leader takes no request until they have risen. They can do
 //!   that only when their logs are applied.
 //! - A leader can make leases longer by timestamps that are behind. A member that loses time in this way wishes for another leader. It
-//!   follows the former one again only if an opening appoints it, or once nothing is measured.
+//!   follows the former one again only if an opening appoints it, if a quorum follows it anyway, or once nothing is measured.
 //!
 //! A member asks the others for the time after a start, after an entry that it has refused, after one that has moved its clock while something is
 //! measured, and while its wall clock is far from the group's time. It also speaks after a slow opening. Otherwise it sends no words.

@@ -8,7 +8,7 @@ use super::questions::RARELY;
 use super::{FAR, Reading, SteadyClock, Word, contains, wall_of};
 use crate::bounded::Map;
 use crate::hlc::Stamp;
-use crate::id::{EntryId, Members, Slot};
+use crate::id::{EntryId, Members, Slot, Term};
 use crate::limits::MOST;
 use crate::quorum;
 use crate::time::{Instant, Now, Span, Wall};
@@ -111,6 +111,12 @@ impl Words {
     /// Forgets the words of logs that lack the opening of this epoch.
     pub(crate) fn forget_before(&mut self, now: Instant, epoch: u32) {
         self.heard.retain(|_, it| it.last.term.epoch() >= epoch || it.holds_for_any_log(now));
+    }
+
+    /// The members that have said that their logs end in this term.
+    pub(crate) fn with_entries_of(&self, term: Term) -> Members {
+        let has_entries = |it: &Heard| !it.is_older && it.last.term == term;
+        self.heard.iter().filter(|it| has_entries(it.1)).map(|it| *it.0).collect()
     }
 
     /// The highest time that `f + 1` members have reached. This member is at `own_time`.

@@ -3,7 +3,7 @@
 use super::ledger::{Command, Ledger, Padding, Response};
 use super::oracle::Oracle;
 use super::{Marks, run};
-use quorate::__private::sandbox::{Note, Watch};
+use quorate::__private::sandbox::{Families, Family, Note, Watch};
 use quorate::id::NodeId;
 use quorate::member::client::{Outcome, Refusal, Request};
 use quorate::member::{Bytes, Output, RecoverError, Status, Stop};
@@ -161,4 +161,13 @@ fn a_member_may_stop_only_until_it_has_the_second_release() {
     let stop = Note::Output(Output::Status(Status::Stopped(Stop::NoRoom)));
     assert_eq!(violated(&[Note::Release(1), stop.clone()], &[]), None);
     assert_eq!(violated(&[Note::Release(1), Note::Release(2), stop], &[]), Some("M6"));
+}
+
+/// In 3317 a member alone blames a correct leader for lost time. In 891 a follower's disk hangs while it receives a snapshot.
+#[test]
+fn members_catch_up_in_two_rare_situations() {
+    let families = Families::NONE.with(Family::WallClocks);
+    for seed in [891, 3_317] {
+        assert_eq!(run::run_with(families, seed, None, false).violation, None, "seed {seed}");
+    }
 }
