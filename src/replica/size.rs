@@ -168,16 +168,17 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
-    /// A large state is measured by a snapshot, which the host may encode on another thread. That waits while a follower receives the
-    /// former one, whose transfer it would end.
+    /// A large state is measured by a snapshot, which the host may encode on another thread. While a follower receives the
+    /// former one, its bytes are only counted. A new snapshot would end that transfer, and a follower whose disk hangs never ends it.
     #[cold]
     fn measure<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         let at = self.size.not_before;
+        let is_large = self.is_too_large() && self.state_limit() >= SMALL;
         if self.now < at {
             self.due_at = Some(self.due_at.map_or(at, |it| it.min(at)));
-        } else if !self.is_too_large() || self.state_limit() < SMALL || self.raft.has_liars() {
+        } else if !is_large || self.raft.has_liars() || self.raft.has_sent(1) {
             self.count_bytes(out);
-        } else if self.may_replace_snapshot() {
+        } else if self.may_take_snapshot() {
             self.begin_snapshot(out);
         }
     }

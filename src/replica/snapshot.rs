@@ -124,8 +124,8 @@ impl<S: StateMachine> Replica<S> {
     /// Takes a snapshot, so that the log can be compacted. This happens when the log has reached half of its
     /// limit of entries, runs or configuration changes, and enough of these are applied; or when a follower's
     /// log is nearly full. It does not happen while another snapshot is being received or stored. While one
-    /// is being sent to a follower, it waits until three quarters of the log are used, or until a batch no longer
-    /// fits. Without the latter, a follower whose disk hangs would stop a group that keeps room for many runs.
+    /// is being sent to a follower, it waits until three quarters of the log are used, or until a batch or a change of
+    /// members no longer fits. Without the latter, a follower whose disk hangs could stop the group, or its own removal.
     #[inline]
     pub(super) fn take_snapshot<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         let (limits, log) = (&self.raft.config().limits, self.raft.log());
@@ -151,7 +151,8 @@ impl<S: StateMachine> Replica<S> {
         let limits = self.raft.config().limits;
         let is_crowded = self.window.len() >= limits.entries.saturating_sub(limits.entries / 4);
         let fits_batch = self.raft.room_for_proposals() >= limits.batch as u64;
-        if self.raft.is_sending() && fits_batch && !is_crowded {
+        let fits_change = self.raft.log().change_count() < limits.configurations;
+        if self.raft.is_sending() && fits_batch && fits_change && !is_crowded {
             return;
         }
         self.begin_snapshot(out);

@@ -2,6 +2,7 @@
 
 mod basics;
 mod compaction;
+mod hung_followers;
 mod overload;
 mod snapshots;
 pub(crate) mod support;
