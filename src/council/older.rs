@@ -2,9 +2,20 @@
 //!
 //! A new group has rules 8 within seconds, but may grant a lease before. So a member ignores a step of its wall clock for a while. It must not
 //! do so for good, because a member that has restarted, or has an older program, follows the step and accepts no earlier timestamp.
+//!
+//! Wrong dates can stop such a council: its wall clocks may disagree, or be behind a timestamp that it has decided. The raise to rules 8 ends
+//! that, so it must not need a clock. If it has waited for a timeout, the primary proposes it alone, just above the last timestamp. That
+//! shortens no lease, because the position grants none and lets no time pass.
+//!
+//! **Rejected design:** *letting a member whose wall clock is far behind go by its steady clock.* It dates grants back, and the wall clocks
+//! end those early once they are right.
 
+use super::{Council, Request, Work};
 use crate::hlc::Stamp;
-use crate::steady::{self, Reading};
+use crate::pbft::MOST_STAMPS;
+use crate::rules::{RAISER, RulesNumber};
+use crate::state_machine::StateMachine;
+use crate::steady::Reading;
 use crate::time::{Instant, Now, Span, Wall};
 
 /// For how long a member ignores that its wall clock was set forward.
@@ -15,22 +26,10 @@ pub(super) struct WallClock {
     /// What it showed when the member last followed it.
     followed: Option<Reading>,
     ignored_since: Option<Instant>,
-    is_useless: bool,
 }
 
 impl WallClock {
-    pub(super) const UNSEEN: Self = Self { followed: None, ignored_since: None, is_useless: false };
-
-    /// Compares the wall clock with the last timestamp that was executed. Right clocks are at most `max_offset` behind that.
-    pub(super) fn compare(&mut self, now: Now, last: Stamp, max_offset: Span) {
-        let is_far_behind = |wall: Wall| last.time().since(wall) > max_offset.times(4);
-        self.is_useless = now.wall.is_some() && steady::wall_of(now).is_none_or(is_far_behind);
-    }
-
-    /// Whether the wall clock is far behind the log, or beyond all dates. It then allows no timestamp.
-    pub(super) const fn is_useless(&self) -> bool {
-        self.is_useless
-    }
+    pub(super) const UNSEEN: Self = Self { followed: None, ignored_since: None };
 
     /// What the wall clock shows now, unless it was set.
     pub(super) fn expected(&self, now: Instant) -> Option<Wall> {
@@ -53,6 +52,31 @@ impl WallClock {
         } else {
             self.ignored_since.get_or_insert(now.mono);
         }
+    }
+}
+
+impl<S: StateMachine> Council<S> {
+    /// Whether this batch does nothing but give the group rules 8.
+    fn is_raise(&self, batch: &[Request<S::Command>]) -> bool {
+        let [Request { client: RAISER, work: Work::Command(command), .. }] = batch else {
+            return false;
+        };
+        self.lacks_rule() && S::rules_raised_by(command) >= Some(RulesNumber::EIGHTH)
+    }
+
+    /// Whether the raise has waited for a timeout.
+    pub(super) fn is_raise_overdue(&self) -> bool {
+        let raise = self.lacks_rule().then(|| self.pool.get(RAISER)).flatten();
+        raise.is_some_and(|it| {
+            let waited = self.now.since(self.pool.since(&it.request).unwrap_or(self.now));
+            waited >= self.pbft.config().timeout
+                && self.is_raise(core::slice::from_ref(&it.request))
+        })
+    }
+
+    /// The highest timestamp that this batch may have without the approval of a clock.
+    pub(super) fn clockless_stamp(&self, batch: &[Request<S::Command>]) -> Option<Stamp> {
+        self.is_raise(batch).then(|| self.at.stamp.plus(MOST_STAMPS))
     }
 }
 

@@ -9,6 +9,7 @@ use crate::id::{ClientId, Digest};
 use crate::limits::Limit;
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::pbft::{self, MOST_STAMPS, Value};
+use crate::rules::RAISER;
 use crate::state_machine::StateMachine;
 use crate::time::Now;
 
@@ -48,9 +49,16 @@ impl<S: StateMachine> Council<S> {
     pub fn to_propose(&self) -> impl Iterator<Item = (Digest, &Request<S::Command>)> + Clone {
         let view = self.pbft.view();
         let under_way = self.pbft.proposed().above(self.pbft.committed());
-        let may = self.pbft.may_propose() && under_way < u64::from(self.depth) && self.has_stamp();
-        let all =
-            self.pool.iter().take_while(move |_| may).filter(move |it| it.proposed != Some(view));
+        let has_room = self.pbft.may_propose() && under_way < u64::from(self.depth);
+        let only_raise = has_room && self.is_raise_overdue();
+        let may = if only_raise {
+            self.pbft.proposed() == self.executed
+        } else {
+            has_room && self.has_stamp()
+        };
+        let all = self.pool.iter().take_while(move |_| may).filter(move |it| {
+            it.proposed != Some(view) && (!only_raise || it.request.client == RAISER)
+        });
         all.take(crate::limits::MOST.batch).map(|it| (it.digest, &it.request))
     }
 
@@ -108,7 +116,11 @@ impl<S: StateMachine> Council<S> {
             return self.step_pbft(now, pbft::Input::Propose(Value { digest, stamp }), out);
         }
         let count = STAMPS.saturating_mul(requests.len() as u64);
-        let stamp = self.stamp(now, count).map_err(Refused::Clock)?;
+        let stamp = if self.is_raise_overdue() && self.clockless_stamp(requests).is_some() {
+            self.lowest_stamp()
+        } else {
+            self.stamp(now, count).map_err(Refused::Clock)?
+        };
         if self.reach(now.mono).is_some_and(|it| !it.allows(self.pbft.proposed().next(), stamp)) {
             return Err(Refused::Clock(hlc::Error::Exhausted));
         }
@@ -140,9 +152,10 @@ impl<S: StateMachine> Council<S> {
         // that have executed them reject a stamp that one of their commands already has, so leave
         // room for all of these stamps.
         let mut last = self.pbft.opened();
-        if S::IGNORES_TIME && now.wall.is_some() {
+        let max_offset = self.pbft.config().max_offset;
+        let is_ahead = |wall| S::IGNORES_TIME || clock.last().time().since(wall) > max_offset;
+        if now.wall.is_some_and(is_ahead) {
             // The clock remembers stamps that were never committed, and the others' time may never reach them.
-            let max_offset = self.pbft.config().max_offset;
             clock = Clock::new(hlc::Config { max_offset, reserve: None });
             last = self.pbft.proposed();
         }

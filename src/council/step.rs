@@ -96,7 +96,8 @@ impl<S: StateMachine> Council<S> {
     /// If an input brings a proposal and its payload together: since when this member knows the requests that would be executed.
     fn known(&self, now: Instant, input: &pbft::Input<'_>) -> Option<Known> {
         let digest = match input {
-            _ if !S::MEASURES_TIME => return None,
+            _ if !S::MEASURES_TIME && !self.lacks_rule() => return None,
+            pbft::Input::Propose(value) if self.lacks_rule() => value.digest,
             pbft::Input::Available(digest) => *digest,
             pbft::Input::Message { message, .. } => match message.message() {
                 Message::Vote(vote) if self.is_proposal(message.from(), vote) => vote.value.digest,
@@ -104,7 +105,9 @@ impl<S: StateMachine> Council<S> {
             },
             _ => return None,
         };
-        Some(Known { digest, since: self.known_since(now, self.payloads.get(digest)?) })
+        let batch = self.payloads.get(digest)?;
+        let since = self.known_since(now, batch);
+        Some(Known { digest, since, clockless_until: self.clockless_stamp(batch) })
     }
 
     /// Whether a vote is a proposal that the protocol may accept.

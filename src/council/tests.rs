@@ -4,6 +4,7 @@
 #![allow(clippy::arithmetic_side_effects, reason = "a test that overflows has failed")]
 
 mod leases;
+mod older;
 mod stamps;
 mod steady;
 mod timed_net;

@@ -5,8 +5,7 @@
 //! - A member leaves the view of a primary whose timestamps make leases longer.
 //!
 //! Programs up to version 0.1.2 check timestamps against their wall clocks, and could not follow a time that is behind those. So the rule applies
-//! from rules 8 on. `older.rs` and `pbft/stamps.rs` have what holds until then. Below rules 8 it also applies to a member whose
-//! [wall clock is useless](WallClock::is_useless). Otherwise a wrong date would stop the group, and with it the raise.
+//! from rules 8 on. `older.rs` and `pbft/stamps.rs` have what holds until then.
 //!
 //! A word travels as a [`Status`] of the highest view, which no member reaches. So each host that passes a status on passes words on too.
 //!
@@ -83,8 +82,8 @@ impl<S: StateMachine> Council<S> {
 
     #[inline]
     fn is_steady(&self) -> bool {
-        let has_rules = || self.machine.rules_number() >= Some(RulesNumber::EIGHTH);
-        !S::IGNORES_TIME && (self.time.is_chosen || self.time.wall.is_useless() || has_rules())
+        !S::IGNORES_TIME
+            && (self.time.is_chosen || self.machine.rules_number() >= Some(RulesNumber::EIGHTH))
     }
 
     /// Whether the steady clock must follow the log, because the rule applies or may come to.
@@ -92,9 +91,9 @@ impl<S: StateMachine> Council<S> {
         !S::IGNORES_TIME && (self.time.is_chosen || self.machine.rules_number().is_some())
     }
 
-    /// Whether the group can still get the rule by its rules number, and has something to lose until then.
-    fn awaits_rule(&self) -> bool {
-        self.machine.rules_number().is_some() && self.is_measuring()
+    /// Whether the group can still get the rule by its rules number.
+    pub(super) fn lacks_rule(&self) -> bool {
+        self.keeps_steady_clock() && !self.is_steady()
     }
 
     /// Whether the state measures how long something lasts.
@@ -114,17 +113,15 @@ impl<S: StateMachine> Council<S> {
     /// members do not know them.
     pub(super) fn stamping_time(&self, now: Now) -> Now {
         let now = Now { mono: self.now.max(now.mono), ..now };
-        let believable = Now { wall: steady::wall_of(now), ..now };
+        let now = if self.lacks_rule() { Now { wall: steady::wall_of(now), ..now } } else { now };
         let wall = if self.is_steady() {
             Some(self.time.steady.stamping_time(now))
         } else if S::IGNORES_TIME && (now.wall.is_some() || self.counts_stamps_up()) {
             let last = self.pbft.stamped().max(self.at.stamp).time();
             let lowest = last.before(self.pbft.config().max_offset.divided(2));
-            believable.wall.max(Some(lowest))
-        } else if self.awaits_rule() {
-            self.time.wall.read(believable, self.pbft.config().max_offset)
-        } else if self.keeps_steady_clock() {
-            believable.wall
+            steady::wall_of(now).max(Some(lowest))
+        } else if self.lacks_rule() && self.is_measuring() {
+            self.time.wall.read(now, self.pbft.config().max_offset)
         } else {
             now.wall
         };
@@ -193,9 +190,6 @@ impl<S: StateMachine> Council<S> {
     /// Lets the clock follow the words, and sends this member's word if one is due. `now` has the wall clock itself.
     #[inline]
     pub(super) fn watch_time<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
-        if self.keeps_steady_clock() {
-            self.time.wall.compare(now, self.at.stamp, self.pbft.config().max_offset);
-        }
         if self.is_steady() {
             self.exchange_words(now, out);
         } else if S::MEASURES_TIME {

@@ -27,6 +27,8 @@ pub(crate) const MOST_STAMPS: u64 = 2 * crate::limits::MOST.batch as u64;
 pub(crate) struct Known {
     pub(crate) digest: Digest,
     pub(crate) since: Instant,
+    /// Up to which stamp the payload needs no clock, because it begins no measurement. See `council/older.rs`.
+    pub(crate) clockless_until: Option<Stamp>,
 }
 
 /// The stamps that a member with a steady clock may propose or prepare. One that may get such a clock with a position that it has not executed
@@ -94,7 +96,12 @@ impl Pbft {
     }
 
     /// Marks the proposals of this payload whose stamps are at most `max_offset` before it became known.
-    pub(super) fn note_known(&mut self, Known { digest, since }: Known) {
+    pub(super) fn note_known(&mut self, Known { digest, since, clockless_until }: Known) {
+        if let Some(most) = clockless_until {
+            for instance in self.window.proposals_of(digest) {
+                instance.is_clockless |= instance.proposal.is_some_and(|it| it.stamp <= most);
+            }
+        }
         let Some(wall) = self.wall else { return };
         let then = Span::micros(wall.as_micros()).minus(self.now.since(since));
         let least = Stamp::at_millis(then.minus(self.config.max_offset).as_millis());
@@ -115,6 +122,9 @@ impl Pbft {
         let Some(instance) = self.window.at(index).filter(|_| stamp > self.stamped) else {
             return false;
         };
+        if instance.is_clockless {
+            return true;
+        }
         let is_vouched_for =
             || instance.votes.of(Phase::Prepare).len() >= self.config.weak_quorum();
         let Some(now) = self.clock() else { return is_vouched_for() };
@@ -132,7 +142,8 @@ impl Pbft {
     /// member with a clock. A value that is committed has waited already.
     pub(super) fn wait_for(&self, index: Index, stamp: Stamp) -> Option<Span> {
         let waits = self.measures_time && self.steady_reach().is_none() && index > self.committed;
-        let now = self.clock().filter(|_| waits)?;
+        let needs_clock = || self.window.at(index).is_none_or(|it| !it.is_clockless);
+        let now = self.clock().filter(|_| waits && needs_clock())?;
         let last = stamp.plus(MOST_STAMPS);
         // A correct member has found a carried stamp near its clock. If it is far ahead now, a wall clock was set. This member may have rules 8
         // without knowing it, and learns that only if it goes on.

@@ -17,6 +17,8 @@ pub(super) struct Instance {
     pub(super) has_payload: bool,
     /// Whether this member knows that the proposal is not dated before its requests. See `stamps`.
     pub(super) is_timely: bool,
+    /// Whether no wall clock has to approve the proposal's stamp.
+    pub(super) is_clockless: bool,
     /// The votes of the present view.
     pub(super) votes: Votes,
     /// The newest prepared certificate for this position: the view, the value, and the members that
@@ -34,6 +36,7 @@ impl Instance {
     /// the committed value stay.
     pub(super) fn clear(&mut self) {
         (self.proposal, self.has_payload, self.is_timely) = (None, false, false);
+        self.is_clockless = false;
         (self.voted_at, self.prepared_at) = (0, 0);
         self.votes.clear();
     }

@@ -103,6 +103,10 @@ impl StateMachine for Leases {
         self.rules
     }
 
+    fn rules_raised_by(command: &Command) -> Option<RulesNumber> {
+        (*command == Command::Expire).then_some(RulesNumber::EIGHTH)
+    }
+
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         self.table.snapshot(sink)
     }

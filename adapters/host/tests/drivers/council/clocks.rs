@@ -38,18 +38,16 @@ fn is_granted(council: &mut Council<Custody>, holder: &str) -> Option<bool> {
 }
 
 #[test]
-fn a_date_that_was_ahead_stops_neither_the_group_nor_its_leases() {
-    for (ahead, restarts) in [(YEAR, false), (YEAR, true), (YEAR.times(7_000), false)] {
-        let mut council = keeping_rules();
-        council.set_forward = ahead;
-        assert_eq!(is_granted(&mut council, "ann"), Some(true), "{ahead:?}");
-        council.set_forward = Span::ZERO;
-        if restarts {
-            council.restart_all();
-        }
-        assert_eq!(is_granted(&mut council, "bob"), Some(false), "{ahead:?} {restarts}");
-        council.pass(Span::secs(25));
-        assert_eq!(is_granted(&mut council, "bob"), Some(true), "{ahead:?} {restarts}");
-        assert_eq!(council.member(0).council().state().rules_number(), Some(RulesNumber::FIRST));
-    }
+fn the_raise_lets_a_group_go_on_whose_date_was_ahead() {
+    let mut council = keeping_rules();
+    council.set_forward = YEAR;
+    assert_eq!(is_granted(&mut council, "ann"), Some(true));
+    council.set_forward = Span::ZERO;
+    council.settings.iter_mut().for_each(|it| it.rules = Policy::Raise);
+    council.restart_all();
+    council.pass(Span::secs(10));
+    assert_eq!(council.member(0).council().state().rules_number(), Some(RulesNumber::NEWEST));
+    assert_eq!(is_granted(&mut council, "bob"), Some(false));
+    council.pass(Span::secs(25));
+    assert_eq!(is_granted(&mut council, "bob"), Some(true));
 }
