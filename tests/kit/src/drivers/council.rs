@@ -4,7 +4,7 @@ use super::{CLIENT, at, client_keys};
 use crate::Plan;
 use quorate::id::Slot;
 use quorate::pbft::{Pbft, Scope};
-use quorate::time::{Instant, Now, Span};
+use quorate::time::{Instant, Now, Span, Wall};
 use quorate_host::config::ServerConfig;
 use quorate_host::config::council::Config;
 use quorate_host::config::settings::Settings;
@@ -111,7 +111,8 @@ impl<S: Service> Council<S> {
 
     pub fn now(&self) -> Now {
         let now = at(self.micros);
-        Now { wall: now.wall.map(|it| it.after(self.set_forward)), ..now }
+        let shown = |right: Wall| right.as_micros().saturating_add(self.set_forward.as_micros());
+        Now { wall: now.wall.map(shown).map(Wall::from_micros), ..now }
     }
 
     pub fn config(&self, slot: u8) -> &Config {
