@@ -183,11 +183,6 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
-    /// A follower with an older program takes no byte of a snapshot above the limit, so its transfer would never end.
-    fn may_replace_snapshot(&self) -> bool {
-        self.may_take_snapshot() && !self.raft.has_sent(1)
-    }
-
     fn count_bytes<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         let size = self.snapshot_size().filter(|it| *it <= self.longest_snapshot());
         let before = self.size.level;
@@ -196,9 +191,22 @@ impl<S: StateMachine> Replica<S> {
             self.report_size(size, out);
         }
         let stored = self.raft.snapshot().filter(|it| it.size as usize > self.state_limit());
-        if stored.is_some() && !self.is_too_large() && self.may_replace_snapshot() {
+        if stored.is_none() || self.is_too_large() {
+            return;
+        }
+        // A follower with an older program takes no byte of a snapshot above the limit. So that is replaced, once no other is receiving it.
+        if self.raft.has_sent(1) {
+            self.size.next = self.applied.entry.index;
+            self.size.not_before = self.after_pause(size.unwrap_or(0).max(SMALL));
+        } else if self.may_take_snapshot() {
             self.begin_snapshot(out);
         }
+    }
+
+    /// When a state of so many bytes may be encoded again.
+    fn after_pause(&self, bytes: usize) -> Instant {
+        let timeouts = (bytes / SMALL).min(LONGEST_PAUSE) as u64;
+        self.now.after(self.raft.config().election_timeout.times(timeouts))
     }
 
     /// Takes the size of a snapshot after this entry. `None` if the state has fitted none.
@@ -226,10 +234,8 @@ impl<S: StateMachine> Replica<S> {
         let bytes = size.unwrap_or(longest);
         self.size.room = longest.saturating_sub(bytes).try_into().unwrap_or(u32::MAX);
         if self.is_too_large() {
-            let timeouts = (size.unwrap_or(limit) / SMALL).min(LONGEST_PAUSE) as u64;
             self.size.next = at.next();
-            self.size.not_before =
-                self.now.after(self.raft.config().election_timeout.times(timeouts));
+            self.size.not_before = self.after_pause(size.unwrap_or(limit));
         } else {
             // Near the limit the measurements cost each entry 4 KiB at most.
             let entries = (limit.saturating_sub(bytes).max(bytes / 4) / GROWTH).max(1) as u64;

@@ -48,7 +48,8 @@ struct Group {
     /// The follower whose disk hangs at its first snapshot.
     follower: Option<Slot>,
     is_away: bool,
-    is_hung: bool,
+    /// What its disk has not confirmed.
+    held: Vec<Input<'static, u32>>,
 }
 
 impl Group {
@@ -67,7 +68,7 @@ impl Group {
             sequence: 0,
             follower: None,
             is_away: true,
-            is_hung: false,
+            held: Vec::new(),
         };
         group.pass(Span::secs(3));
         group.follower = group.followers().next();
@@ -96,8 +97,10 @@ impl Group {
                     let entries = replica.entries_of(&header).cloned().collect();
                     Flight { from, to, header, entries, chunk: replica.chunk_of(&header).to_vec() }
                 })),
-                Output::Store { .. } if may_hang => self.is_hung = true,
-                _ if may_hang && self.is_hung => {}
+                Output::Store { snapshot } if may_hang => self.held.push(Input::Stored(snapshot)),
+                Output::Persist { receipt, .. } if may_hang && !self.held.is_empty() => {
+                    self.held.push(Input::Persisted(receipt));
+                }
                 Output::Store { snapshot } => confirmations.push(Input::Stored(snapshot)),
                 Output::Persist { receipt, .. } => confirmations.push(Input::Persisted(receipt)),
                 _ => {}
@@ -146,7 +149,7 @@ impl Group {
     fn return_and_hang(&mut self) {
         self.is_away = false;
         self.pass(Span::secs(3));
-        assert!(self.is_hung && self.leader().raft().is_sending());
+        assert!(!self.held.is_empty() && self.leader().raft().is_sending());
     }
 }
 
@@ -175,4 +178,12 @@ fn a_large_state_fits_again_once_it_is_emptied() {
     group.resize(0);
     group.pass(Span::secs(3));
     assert!(!group.leader().is_too_large());
+
+    // A follower with an older program takes no snapshot above the limit, so the leader replaces it after the transfer.
+    let follower = group.follower.take().unwrap();
+    for confirmation in std::mem::take(&mut group.held) {
+        group.step(follower, confirmation).unwrap();
+    }
+    group.pass(Span::secs(10));
+    assert!(group.leader().raft().snapshot().unwrap().size <= limit);
 }
