@@ -8,7 +8,7 @@ use crate::id::{Digest, EntryId, Index};
 use crate::machine::Outbox;
 use crate::pbft::{self, Value};
 use crate::state_machine::{Position, StateMachine};
-use crate::time::Now;
+use crate::time::{Instant, Now};
 
 impl<S: StateMachine> Council<S> {
     /// The next position to execute and its value, if it is committed.
@@ -85,7 +85,10 @@ impl<S: StateMachine> Council<S> {
                 }
                 return false;
             };
-            if self.keeps_steady_clock() {
+            if self.is_raise(batch) {
+                // It may have an old timestamp, and grants nothing. So it must not set the clock back.
+                known_since = Instant::ORIGIN;
+            } else if self.keeps_steady_clock() {
                 known_since = self.known_since(now.mono, batch);
             }
             for (request, nth) in batch.iter().zip(0_u64..) {
@@ -115,6 +118,7 @@ impl<S: StateMachine> Council<S> {
             }
         }
         self.executed = index;
+        self.time.ordered = self.time.ordered.max(value.stamp);
         if self.has_ended() {
             self.answers.forget(|it| self.machine.has_new_owner(it));
         }

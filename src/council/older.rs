@@ -57,7 +57,7 @@ impl WallClock {
 
 impl<S: StateMachine> Council<S> {
     /// Whether this batch does nothing but give the group rules 8.
-    fn is_raise(&self, batch: &[Request<S::Command>]) -> bool {
+    pub(super) fn is_raise(&self, batch: &[Request<S::Command>]) -> bool {
         let [Request { client: RAISER, work: Work::Command(command), .. }] = batch else {
             return false;
         };
@@ -76,7 +76,8 @@ impl<S: StateMachine> Council<S> {
 
     /// The highest timestamp that this batch may have without the approval of a clock.
     pub(super) fn clockless_stamp(&self, batch: &[Request<S::Command>]) -> Option<Stamp> {
-        self.is_raise(batch).then(|| self.at.stamp.plus(MOST_STAMPS))
+        let last = self.at.stamp.max(self.time.ordered);
+        self.is_raise(batch).then(|| last.plus(MOST_STAMPS))
     }
 }
 

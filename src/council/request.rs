@@ -3,6 +3,7 @@
 use crate::bounded::{List, RequestQueue};
 use crate::id::{ClientId, Digest, Index, View};
 use crate::limits::MOST;
+use crate::rules::RAISER;
 use crate::time::Instant;
 
 /// What a request does.
@@ -101,8 +102,9 @@ impl<C: Clone + PartialEq> Pool<C> {
     ) -> Admitted {
         let is_newer = |it: &Waiting<C>| it.request.sequence < request.sequence;
         if let Some(it) = self.waiting.get_mut(request.client).filter(|it| !is_newer(it)) {
-            if it.digest != digest && it.request == *request {
+            if it.digest != digest && it.request == *request && request.client != RAISER {
                 // Two programs with one key have sent the same. A batch does not say whose request it holds, so the later one counts.
+                // Any member can repeat a raise with other signatures, and must not keep it from becoming overdue.
                 it.since = now;
             }
             return Admitted::Known;

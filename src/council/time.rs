@@ -29,6 +29,8 @@ pub(super) struct Time {
     pub(super) steady: SteadyClock,
     words: Words,
     wall: WallClock,
+    /// The highest timestamp of an executed position. A position that only repeats requests has one, but gives it to no command.
+    pub(super) ordered: Stamp,
     /// Whether the host has said that all members have the rule.
     is_chosen: bool,
 }
@@ -37,7 +39,13 @@ impl Time {
     #[inline(always)]
     pub(super) const fn new(max_offset: Span, last: Stamp) -> Self {
         let steady = SteadyClock::new(max_offset, last).among_liars();
-        Self { steady, words: Words::new(), wall: WallClock::UNSEEN, is_chosen: false }
+        Self {
+            steady,
+            words: Words::new(),
+            wall: WallClock::UNSEEN,
+            ordered: last,
+            is_chosen: false,
+        }
     }
 }
 

@@ -1,9 +1,10 @@
 //! Wrong dates in a council that has not got rules 8 yet.
 
-use super::timed_net::{ALL, Asked, EPOCH, MS, Net, SECOND, acquire, read};
+use super::timed_net::{ALL, Asked, EPOCH, MS, Net, Packet, SECOND, acquire, read};
 use crate::council::Work;
 use crate::hlc::Stamp;
 use crate::lease::{Command, Response, holder};
+use crate::pbft::{Message, Phase};
 use crate::rules::RAISER;
 use crate::time::Span;
 
@@ -33,19 +34,25 @@ fn group() -> Net {
     net
 }
 
-/// Another client gets the lease that was requested at `sent`, but only after its holder has stopped.
-fn assert_lease_lasts(net: &mut Net, grant: &Asked, sent: u64) {
-    net.wait_for(grant, 120 * SECOND).unwrap();
-    let until = net.held(holder::Config::default(), sent, grant).map_or(0, |it| it.1);
+/// When another client gets the lease.
+fn next_grant(net: &mut Net) -> u64 {
     for sequence in 1..2_000 {
         let request = acquire(2, sequence, Span::secs(10));
         assert!(is_answered(net, &request));
         if let Some((at, Some(Response::Granted { .. }))) = net.answer(&request) {
-            return assert!(at >= until, "two holders for {} ms", (until - at) / MS);
+            return at;
         }
         net.pass(50 * MS);
     }
     panic!("the lease never ends");
+}
+
+/// Another client gets the lease that was requested at `sent`, but only after its holder has stopped.
+fn assert_lease_lasts(net: &mut Net, grant: &Asked, sent: u64) {
+    net.wait_for(grant, 120 * SECOND).unwrap();
+    let until = net.held(holder::Config::default(), sent, grant).map_or(0, |it| it.1);
+    let at = next_grant(net);
+    assert!(at >= until, "two holders for {} ms", (until - at) / MS);
 }
 
 #[test]
@@ -115,4 +122,55 @@ fn a_date_that_was_only_proposed_stops_no_later_primary() {
         assert!(net.wait_for(&request, 120 * SECOND).is_some(), "{primary}");
         net.pass(5 * SECOND);
     }
+}
+
+#[test]
+fn the_raise_follows_a_position_that_only_repeats_a_request() {
+    for clock in [RIGHT, Some(-YEAR)] {
+        let mut net = group();
+        // A quick view change orders one request twice.
+        net.loses = |_, _, it| matches!(it, Packet::Message(Message::Vote(it)) if it.phase == Phase::Commit);
+        net.ask(0, &ALL, &read(8, 1));
+        net.pass(20 * MS);
+        net.suspect(&[1, 2, 3], 0);
+        net.loses = |_, _, _| false;
+        net.pass(5 * SECOND);
+        assert_eq!((net.view(), net.members[1].executed.number()), (1, 3));
+
+        net.clocks = [clock; 4];
+        net.loses = |from, to, _| from != to && (from == 1 || to == 1);
+        assert!(is_answered(&mut net, &raise()), "{clock:?}");
+        assert!(is_answered(&mut net, &read(7, 1)), "{clock:?}");
+    }
+}
+
+#[test]
+fn a_late_raise_makes_no_lease_longer() {
+    for primary_lies in [false, true] {
+        let mut net = group();
+        let sent = net.now;
+        assert!(is_answered(&mut net, &acquire(1, 1, Span::secs(60))));
+        net.pass(55 * SECOND);
+        net.loses = |from, to, _| from == 0 || to == 0;
+        net.ask(0, &[1, 2, 3], &raise());
+        net.pass(MS);
+        if primary_lies {
+            net.dictate(3, net.members[1].at.stamp.plus(1), &[raise()]);
+        }
+        net.wait_for(&raise(), 60 * SECOND).unwrap();
+        let lasted = (next_grant(&mut net) - sent) / SECOND;
+        assert!((60..70).contains(&lasted), "{primary_lies}: {lasted} s");
+    }
+}
+
+#[test]
+fn a_raise_that_is_repeated_in_other_bytes_becomes_overdue() {
+    let mut net = group();
+    net.clocks = [Some(-YEAR); 4];
+    net.ask(0, &ALL, &raise());
+    for _ in 0..600 {
+        net.pass(200 * MS);
+        net.ask_in_other_bytes(&raise());
+    }
+    assert!(net.answer(&raise()).is_some());
 }

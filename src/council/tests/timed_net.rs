@@ -378,4 +378,15 @@ impl Net {
             Packet::Persisted(receipt) => self.step(to, Input::Persisted(*receipt)),
         }
     }
+
+    /// The failure detectors of these members suspect another one.
+    pub(super) fn suspect(&mut self, by: &[usize], whom: usize) {
+        by.iter().for_each(|at| self.step(*at, Input::Suspect(slot(whom))));
+    }
+
+    /// All members receive a request that they know, with another digest.
+    pub(super) fn ask_in_other_bytes(&mut self, request: &Asked) {
+        let digest = name(b"other bytes");
+        ALL.into_iter().for_each(|at| self.step(at, Input::Request { digest, request }));
+    }
 }
