@@ -150,7 +150,9 @@ fn a_lying_primary_that_splits_the_raise_is_replaced() {
             || (to >= 2 && matches!(it, Packet::Request(r) if !r.command.is_empty()))
     });
     let mut callers = callers(&council);
-    assert_eq!(call(&mut council, &mut callers, Kind::Command, &[acquire(0)]), [true], "setup");
+    // Members 0 and 1 tell the client that they accept shared signatures. A command would already replace the primary.
+    let read = Asked::<(), _>::StaleRead(Query::List { prefix: String::new() }).to_bytes().unwrap();
+    assert_eq!(call(&mut council, &mut callers, Kind::StaleRead, &[read]), [true], "setup");
     assert_eq!(rules(&council), [NEWEST, NEWEST, 1, 1], "setup");
     // From now on nothing between correct parties is lost. The primary ignores all requests.
     council.lose(|from, to, it| {
