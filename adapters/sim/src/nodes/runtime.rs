@@ -240,6 +240,7 @@ impl Deployment {
         } else if node.is_leaving && self.turnover.is_none() {
             node.absent_until = self.world.now + self.settings.patience();
         } else if node.damage.is_some() || node.is_misconfigured || node.lies {
+            node.was_refused = true;
             self.marks.hit(Mark::Refused);
         } else {
             let what = format!("{name} ends although its data and its file are sound: {why}");

@@ -122,7 +122,7 @@ impl Deployment {
     /// A council replaces no member. One that is lost early keeps the group below rules 8, where leases rest on the wall clocks. So the
     /// operator restarts the others with `--force-rules`, as the manual says.
     fn force_rules_past_lost_member(&mut self) -> Verdict {
-        let is_lost = |at: &usize| self.nodes[*at].damage.is_some();
+        let is_lost = |at: &usize| self.nodes[*at].was_refused;
         if self.settings.kind == Kind::Council && self.members().iter().any(is_lost) {
             self.raise_rules()?;
             self.require_progress()?;
