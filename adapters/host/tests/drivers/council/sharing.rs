@@ -3,7 +3,7 @@
 use quorate::client::broadcast::{Kind, Outcome};
 use quorate::codec::{Malformed, NoRoom, Sink};
 use quorate::hlc::Stamp;
-use quorate::id::{ClientId, Digest, EntryId, Slot};
+use quorate::id::{ClientId, Digest, EntryId, Members, Slot};
 use quorate::lease::custody::{Command, Custody};
 use quorate::lease::{self, Name};
 use quorate::pbft::{Message, Phase};
@@ -96,6 +96,17 @@ fn call(
     kind: Kind,
     asked: &[Vec<u8>],
 ) -> Vec<bool> {
+    call_hearing(Members::first(4), council, callers, kind, asked)
+}
+
+/// The same, but the replies of other members than `heard` are lost.
+fn call_hearing(
+    heard: Members,
+    council: &mut Council<Custody>,
+    callers: &mut [Caller],
+    kind: Kind,
+    asked: &[Vec<u8>],
+) -> Vec<bool> {
     let mut calls = Vec::new();
     let mut ended = vec![None; asked.len()];
     for (place, asked) in asked.iter().enumerate() {
@@ -117,7 +128,8 @@ fn call(
         }
         council.pass(Span::millis(10));
         let now = council.now();
-        let replies = std::mem::take(&mut council.replies);
+        let mut replies = std::mem::take(&mut council.replies);
+        replies.retain(|it| heard.contains(it.from));
         Caller::hear_all::<Custody>(callers, now, replies, |place, call| calls.push((place, call)));
         for (place, caller) in callers.iter_mut().enumerate() {
             let mut out = Vec::new();
@@ -142,6 +154,27 @@ fn withheld(from: u8, to: u8, packet: &Packet) -> bool {
         }
 }
 
+// If one of two is a liar, only one correct member may have executed the raise.
+#[test]
+fn a_client_shares_signatures_only_after_three_members_have_accepted_them() {
+    for (heard, shares) in [(2, false), (3, true)] {
+        let mut council = raised(|_, _, _| false);
+        let mut callers = callers(&council);
+        for round in 0..3 {
+            let asked = [acquire(2 * round), acquire(2 * round + 1)];
+            let ended = call_hearing(
+                Members::first(heard),
+                &mut council,
+                &mut callers,
+                Kind::Command,
+                &asked,
+            );
+            assert_eq!(ended, [true, true], "{heard}");
+        }
+        assert_eq!(shared(&council) > 0, shares, "{heard}");
+    }
+}
+
 #[test]
 fn a_lying_primary_that_splits_the_raise_is_replaced() {
     // For a moment, the network also loses requests to members 2 and 3.
@@ -150,9 +183,6 @@ fn a_lying_primary_that_splits_the_raise_is_replaced() {
             || (to >= 2 && matches!(it, Packet::Request(r) if !r.command.is_empty()))
     });
     let mut callers = callers(&council);
-    // Members 0 and 1 tell the client that they accept shared signatures. A command would already replace the primary.
-    let read = Asked::<(), _>::StaleRead(Query::List { prefix: String::new() }).to_bytes().unwrap();
-    assert_eq!(call(&mut council, &mut callers, Kind::StaleRead, &[read]), [true], "setup");
     assert_eq!(rules(&council), [NEWEST, NEWEST, 1, 1], "setup");
     // From now on nothing between correct parties is lost. The primary ignores all requests.
     council.lose(|from, to, it| {
