@@ -93,6 +93,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     /// The same as [`asking_for_time`](Self::asking_for_time).
+    #[deprecated(note = "use `asking_for_time`")]
     #[doc(hidden)]
     #[must_use]
     pub const fn with_time_in_doubt(self, _: Now) -> Self {

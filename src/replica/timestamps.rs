@@ -134,6 +134,7 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Has no effect. No member counts an outage by its wall clock.
+    #[deprecated(note = "has no effect, because no member counts an outage by its wall clock")]
     #[doc(hidden)]
     pub const fn trust_wall_clock_since(&mut self, _: Now, _: Wall) {}
 

@@ -192,7 +192,7 @@ pub struct Notes {
     pub request: Option<(ClientId, u64)>,
     /// As [`Decree::IdleReport`].
     pub is_idle: bool,
-    /// Whether the member's [time is in doubt](crate::group::Group::with_time_in_doubt). If the time of the next opening would
+    /// Whether the member's [time is in doubt](crate::group::Group::asking_for_time). If the time of the next opening would
     /// depend on such reports, the time since the last entry may not count.
     pub is_in_doubt: bool,
     /// How many commands of the [queue](super::Charter::queue) the member knew when it read its time (C16).

@@ -252,8 +252,8 @@ impl<S: StateMachine<Command: Command>> World<S> {
         // No member has seen what has happened to its clock since it was up.
         let by = if is_in_doubt { Span::ZERO } else { old.held_back(now) };
         let group = Group::new(replica).unwrap().with_time_held_back(now, by);
-        let group = if self.asks_for_time { group.asking_for_time() } else { group };
-        self.groups[at] = if is_in_doubt { group.with_time_in_doubt(now) } else { group };
+        let asks = self.asks_for_time || is_in_doubt;
+        self.groups[at] = if asks { group.asking_for_time() } else { group };
         self.step(at, Input::Charter(&charter));
     }
 
