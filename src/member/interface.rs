@@ -145,7 +145,8 @@ pub enum Stop {
     /// The group has a command, a snapshot, a [version](crate::StateMachine::newest_version) or rules that this program does not know.
     /// The member goes on from its files when a newer program starts it.
     OlderProgram,
-    /// The state [has failed](crate::StateMachine::has_failed) at a command. The member applies that command again at its next start.
+    /// The state [has failed](crate::StateMachine::has_failed) at a command. The member applies that command again at its next start,
+    /// before it votes.
     StateFailed,
     /// The member has [tried](crate::StateMachine::shrinks_state) a command on a clone of a state that is too large, and that has changed
     /// the state itself. The member first restores the clone from a snapshot. It stops only if no snapshot fits, or if the state still

@@ -178,6 +178,16 @@ impl Context<'_> {
             self.journal.longest =
                 self.journal.length.saturating_mul(3).saturating_add(self.journal.slack);
         }
+        self.begin_sync();
+    }
+
+    /// Lets the records so far count, even if the step is never [finished](Self::finish).
+    pub(super) fn seal_early(&mut self) {
+        self.seal();
+        self.begin_sync();
+    }
+
+    fn begin_sync(&mut self) {
         let it = &mut *self.journal;
         if it.syncing.is_none() && !it.is_durable(it.sealed) {
             it.syncing = Some(Sync {

@@ -199,7 +199,7 @@ pub(super) struct Context<'a> {
     pub(super) journal: &'a mut Journal,
     pub(super) waiting: &'a mut Waiting,
     pub(super) out: &'a mut dyn FnMut(Output),
-    /// Whether the step cannot be completed. Nothing leaves the member from then on, so no seal covers the step's records.
+    /// Whether the step cannot be completed. Nothing leaves the member from then on, so no further seal covers the step's records.
     pub(super) has_halted: bool,
 }
 

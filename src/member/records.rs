@@ -25,8 +25,8 @@ pub(super) enum Kind {
     Gate = 8,
     Book = 9,
     Ended = 10,
-    /// The last entry that was applied while the state fitted no snapshot.
-    Overflowed = 11,
+    /// An entry that is committed, although the member could not compact its log up to there.
+    Committed = 11,
     /// The proof that a council has ended.
     End = 16,
     Seat = 17,

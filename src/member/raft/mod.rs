@@ -59,8 +59,8 @@ pub struct Raft<S: State> {
     changed_after: u64,
     /// The last change of the roster that this member has proposed.
     last_change: EntryId,
-    /// The last entry that was applied while no snapshot fitted. Images keep it until the log begins there.
-    overflowed: EntryId,
+    /// The last entry that was [stored as committed](Self::store_commit). Images keep it until the log begins there.
+    committed: EntryId,
     /// The nodes that the host wants removed.
     removals: List<NodeId, { MOST.members }>,
     /// When the member next repeats its requests, and when it tells the gate how much the peers have stored.
@@ -151,18 +151,28 @@ impl<S: State> Raft<S> {
                 other => log::perform(&self.replica, other, cx),
             }
         }
-        if self.replica.overflows() && self.replica.applied().entry.index > applied {
-            self.store_overflow(cx);
+        if self.replica.raft().stopped().is_some() && self.why_unusable().is_some() {
+            self.store_commit(cx);
+            // The step will end like a crash. Nothing that it has written so far depends on the unusable state.
+            cx.seal_early();
+        } else if self.replica.overflows() && self.replica.applied().entry.index > applied {
+            self.store_commit(cx);
         }
         Ok(())
     }
 
-    /// While no snapshot fits, elections fill the log. A group with a full log elects nobody, so after a restart no member would learn what
-    /// is committed. With this record a member applies its log anyway, and a program that has room for the snapshot compacts it.
+    /// Stores what is committed, because the member cannot compact its log: no snapshot fits, or the state is unusable. Each election
+    /// takes room in the log, and a group with a full log elects nobody. With this record, the next start applies the log without a leader:
+    ///
+    /// - A program that can go on compacts the log.
+    /// - Any other one stops before it votes. So a host that restarts it in a loop causes no elections.
     #[cold]
-    fn store_overflow(&mut self, cx: &mut Context<'_>) {
-        self.overflowed = self.overflowed.max(self.replica.applied().entry);
-        cx.record(Kind::Overflowed, encoding!(self.overflowed));
+    fn store_commit(&mut self, cx: &mut Context<'_>) {
+        let raft = self.replica.raft();
+        if let Some(term) = raft.log().term_at(raft.commit()) {
+            self.committed = self.committed.max(EntryId::new(term, raft.commit()));
+        }
+        cx.record(Kind::Committed, encoding!(self.committed));
     }
 
     fn hear_member<'a>(
@@ -241,8 +251,8 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
             log::image(&self.replica, cx);
         }
         // The first image of a start is written before the member has applied its log.
-        if self.replica.overflows() || self.overflowed > self.replica.raft().log().start() {
-            self.store_overflow(cx);
+        if self.replica.overflows() || self.committed > self.replica.raft().log().start() {
+            self.store_commit(cx);
         }
     }
 

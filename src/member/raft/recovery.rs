@@ -89,7 +89,7 @@ impl<S: State> Raft<S> {
             answers: Map::new(),
             changed_after: 0,
             last_change: EntryId::ZERO,
-            overflowed: EntryId::ZERO,
+            committed: EntryId::ZERO,
             removals: List::new(),
             repeat_at: Instant::ORIGIN,
             record_at: Instant::ORIGIN,
@@ -110,8 +110,8 @@ impl<S: State> Raft<S> {
         self.gate = open_gate(own, kept, &self.book, raft);
         self.compared = Compared::new(raft.term());
         (self.repeat_at, self.record_at) = (now.mono, now.mono);
-        if let Some(entry) = records.last(Kind::Overflowed)? {
-            self.overflowed = entry;
+        if let Some(entry) = records.last(Kind::Committed)? {
+            self.committed = entry;
             self.replica.recall_commit(entry);
         }
         Ok(())

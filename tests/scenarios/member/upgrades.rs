@@ -169,6 +169,32 @@ fn a_member_stops_when_its_state_fails() {
     stops_when_its_state_fails::<Full>();
 }
 
+/// The members that fail are restarted with the same program, more often than the log has room for terms.
+fn outlasts_a_loop_of_restarts<M: ShopMode>(failing: usize) {
+    let group = &mut first_release::<M>(Policy::Raise);
+    (failing..4).for_each(|at| roll_out(group, &[at], Release::Second));
+    let _ = group.ask(1, &NORMAL(Command::Risky(100)));
+    for _ in 0..4 * SMALL.runs {
+        for at in 0..failing {
+            if matches!(member(group, at).status(), Status::Stopped(_)) {
+                restart(group, at, Release::First);
+            }
+        }
+        group.run(Span::secs(3));
+    }
+    roll_out(group, &[0, 1, 2, 3], Release::Second);
+    group.run(Span::secs(10));
+    assert_eq!(stock(group, 1), Outcome::Done(101), "{failing} members have failed");
+}
+
+#[test]
+fn a_group_goes_on_after_its_stopped_members_were_restarted_in_a_loop() {
+    for failing in 2..=4 {
+        outlasts_a_loop_of_restarts::<Plain>(failing);
+        outlasts_a_loop_of_restarts::<Full>(failing);
+    }
+}
+
 /// The last member is down with the first release. `commands` follow the raise.
 fn is_forced_by<M: ShopMode>(needed: usize, commands: u64) {
     let group = &mut first_release::<M>(Policy::Raise);
