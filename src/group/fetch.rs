@@ -322,7 +322,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     /// Whether there is a certified state that is newer than the beginning of this member's log.
-    fn lacks_state(&self) -> bool {
+    pub(super) fn lacks_state(&self) -> bool {
         self.checkpoint().at.entry.index > self.replica.raft().log().start().index
     }
 

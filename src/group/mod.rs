@@ -160,7 +160,7 @@ pub enum Mode {
     Open,
     /// It has left the epoch and reported its log. The charter decides how the next epoch begins.
     Closed,
-    /// It does not hold the newest opening yet, and fetches what it lacks.
+    /// It does not hold the newest opening yet, or its log is full for lack of a certified state. It fetches what it lacks.
     Behind,
     /// It is no member any more. It holds the opening from which the others went on, and serves those that lack it.
     Removed,
@@ -358,7 +358,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             Mode::Removed
         } else if epoch > self.opening().epoch {
             Mode::Closed
-        } else if self.replica.applied().entry.index < end {
+        } else if self.replica.applied().entry.index < end || self.needs_state_for_room() {
             Mode::Behind
         } else {
             Mode::Open

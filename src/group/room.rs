@@ -66,6 +66,16 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             && !self.replica.raft().has_room_for_opening(opening.epoch.saturating_add(1))
     }
 
+    /// Whether this member's log is full only because it has missed a compaction. The others have room, so they do not share its wish to
+    /// end the epoch, and it fetches the certified state at once. It gives that up when the epoch ends, because they may need its report.
+    pub(super) fn needs_state_for_room(&self) -> bool {
+        self.decided.has_wished()
+            && !self.must_leave()
+            && self.uses_log(1)
+            && self.lacks_state()
+            && !self.is_storing_state()
+    }
+
     /// Whether a leader of this epoch may append more entries.
     pub(super) fn has_room(&self) -> bool {
         !self.uses_log(1) && !self.has_many_failed_leaders()

@@ -180,6 +180,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                 Some(at) if at <= now.mono => self.fetch_again(now, out)?,
                 Some(_) => {}
             }
+        } else if !(self.needs_state_for_room() && self.mode() == Mode::Behind) {
+            self.fetcher.stop();
+        } else if self.fetcher.retry_at().is_none_or(|at| at <= now.mono) {
+            self.fetch_state(now, out);
         }
         self.answer_early_fetches(out);
         self.take_checkpoint(out);

@@ -178,3 +178,38 @@ fn a_member_with_a_longer_log_lets_the_others_shrink_a_state_that_fits_no_snapsh
     world.run(60_000);
     assert!(world.response(1, ANN, at).is_some());
 }
+
+/// The others have room, so they do not wish to end the epoch. No opening comes at which the member would fetch the state.
+#[test]
+fn a_member_that_has_missed_a_compaction_catches_up_in_an_idle_group() {
+    const LATE: usize = 3;
+    let mut world = World::new(SMALL, Size::default);
+    let submit = |world: &mut World<Size>, commands| {
+        for _ in 0..commands {
+            assert!(world.submit(1));
+            world.run(10);
+        }
+    };
+    world.is_ordering = false;
+    submit(&mut world, 70);
+    world.order_what_waits();
+    world.run(1_000);
+    assert!(world.charter.opening().is_checkpoint);
+    // It loses its snapshot, while the others certify theirs.
+    world.is_up[LATE] = false;
+    world.critical(ANN, 1);
+    world.run(1_000);
+    world.is_up[LATE] = true;
+    world.restart(LATE, Size::default());
+    world.run(1_000);
+    let epoch = world.charter.opening().epoch;
+    submit(&mut world, 35);
+    world.run(5_000);
+    assert_eq!(world.charter.opening().epoch, epoch);
+    assert_eq!(world.groups[LATE].replica().applied(), world.groups[0].replica().applied());
+    // The others need its report for the next opening.
+    world.is_up[0] = false;
+    let sequence = world.critical(ANN, 7);
+    world.run(2_000);
+    assert_eq!(world.response(LATE, ANN, sequence), Some(7));
+}
