@@ -17,13 +17,19 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
     pub(super) fn heal(&mut self) -> Result<(), Finding> {
         self.note(NodeId::ZERO, &Note::Did("ends of the faults"))?;
         self.keep_tolerated_faults()?;
-        if self.has(Family::Limits) {
+        // Normal commands are promised nothing while members lie. Critical ones need the contacts after the change.
+        let has_liars = self.group.hosts.iter().any(|it| it.liar.is_some());
+        if self.has(Family::Limits) && !has_liars {
             self.require_answer("no command makes the state shorter", Request::Normal, true)?;
         }
         self.require("a change of the members does not end", &|it| {
             let at = it.group.rng.below(it.group.hosts.len() as u64);
             it.operate(at.try_into().unwrap_or(0)).map(|()| it.operator.is_done())
         })?;
+        if self.has(Family::Limits) && has_liars {
+            let what = "no critical command makes the state shorter";
+            self.require_answer(what, Request::Critical, true)?;
+        }
         if Self::is_hybrid() {
             self.require_answer("no critical command is answered", Request::Critical, false)?;
             self.stop_liars();
