@@ -1,6 +1,6 @@
 //! What only councils below rules 8 need: they take their timestamps from the wall clocks.
 //!
-//! A new group has rules 8 within seconds, but may grant a lease before. So a member ignores a step of its wall clock for a while. It must not
+//! A group has rules 8 within seconds of its upgrade, but may grant a lease before. So a member ignores a step of its wall clock for a while. It must not
 //! do so for good, because a member that has restarted, or has an older program, follows the step and accepts no earlier timestamp.
 //!
 //! Wrong dates can stop such a council: its wall clocks may disagree, or be behind a timestamp that it has decided. The raise to rules 8 ends

@@ -62,6 +62,8 @@ crate::impl_codec!(enum Reason { 0 => Notice, 1 => Question, 2 => Answer(asked) 
 pub(super) struct Older {
     /// Whether the host passes questions on.
     may_ask: bool,
+    /// Whether the host has said that no member has such a program.
+    are_absent: bool,
     /// Whether the member knows the rules of its charter.
     knows_rules: bool,
     /// How far the time was behind the wall clock before this start. `None` once the start is over.
@@ -71,8 +73,13 @@ pub(super) struct Older {
 }
 
 impl Older {
-    pub(super) const AT_START: Self =
-        Self { may_ask: false, knows_rules: false, held_back: Some(Span::ZERO), notice_in: None };
+    pub(super) const AT_START: Self = Self {
+        may_ask: false,
+        are_absent: false,
+        knows_rules: false,
+        held_back: Some(Span::ZERO),
+        notice_in: None,
+    };
 
     pub(super) const fn learn_rules(&mut self) {
         self.knows_rules = true;
@@ -85,6 +92,21 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     #[must_use]
     pub const fn asking_for_time(mut self) -> Self {
         self.ask_for_time();
+        self
+    }
+
+    /// The same member, which believes no wall clock under any rules. Without this, a group gets that with rules 8, and one silent founder can
+    /// keep it from those. Call this for all members, if none has version 0.1.2 of this library or an earlier one.
+    ///
+    /// ```
+    /// # use quorate::{group::{ConfigError, Group, HashFunction}, lease::Custody, replica::Replica};
+    /// fn member<H: HashFunction>(replica: Replica<Custody>) -> Result<Group<Custody, H>, ConfigError> {
+    ///     Ok(Group::new(replica)?.with_steady_clock())
+    /// }
+    /// ```
+    #[must_use]
+    pub const fn with_steady_clock(mut self) -> Self {
+        self.older.are_absent = true;
         self
     }
 
@@ -117,7 +139,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     fn may_have_older_programs(&self) -> bool {
-        self.decided.rules() < RulesNumber::EIGHTH
+        self.decided.rules() < RulesNumber::EIGHTH && !self.older.are_absent
     }
 
     fn older_word(&self, now: Now, reason: Reason) -> Option<HeldBack> {
@@ -178,7 +200,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn follow_wall_as_older_programs(&mut self, now: Now) -> bool {
         let Older { may_ask, knows_rules, .. } = self.older;
         let first_with_answers = if may_ask { RulesNumber::SEVENTH } else { RulesNumber::EIGHTH };
-        let is_alone = self.decided.rules() < first_with_answers && (knows_rules || !may_ask);
+        let is_alone = self.decided.rules() < first_with_answers
+            && self.may_have_older_programs()
+            && (knows_rules || !may_ask);
         // A charter that is older than the log may have lower rules than the group.
         let is_current = self.replica.raft().log().last().term.epoch() <= self.opening().epoch;
         let at_start = self.older.held_back.take_if(|_| knows_rules && is_current);

@@ -13,6 +13,19 @@ use std::sync::{Mutex, PoisonError};
 /// The newest text is the last.
 static READ: Mutex<Vec<(NodeConfig, Source)>> = Mutex::new(Vec::new());
 
+/// The data folders of the members of councils whose last text has `steady_clock`.
+static STEADY_COUNCILS: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
+
+pub(super) fn remember_council(data: &Path, has_steady_clock: bool) {
+    let mut steady = STEADY_COUNCILS.lock().unwrap_or_else(PoisonError::into_inner);
+    steady.retain(|it| it != data);
+    steady.extend(has_steady_clock.then(|| data.to_owned()));
+}
+
+pub(super) fn is_steady_council(data: &Path) -> bool {
+    STEADY_COUNCILS.lock().unwrap_or_else(PoisonError::into_inner).iter().any(|it| it == data)
+}
+
 /// A file, for what only a node that starts reads of it: clients use it too, and lack the node's certificate.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
@@ -53,8 +66,12 @@ impl Source {
         self.tables().is_some_and(|it| it.node.get_ref().needs_all_founders)
     }
 
-    /// These settings, and the file's `[tls]`, `needs_all_founders`, `max_command_bytes`, `max_divergence_duration_ms` and `read_lease_drift_ppm`
-    /// where they have the default.
+    pub(crate) fn has_steady_clock(&self) -> bool {
+        self.tables().is_some_and(|it| it.node.get_ref().steady_clock)
+    }
+
+    /// These settings, and the file's `[tls]`, `needs_all_founders`, `steady_clock`, `max_command_bytes`, `max_divergence_duration_ms` and
+    /// `read_lease_drift_ppm` where they have the default.
     pub(crate) fn complete(&self, mut settings: Settings) -> Result<Settings, Error> {
         let Self { name, text, folder } = self;
         if text.is_empty() {
@@ -62,6 +79,7 @@ impl Source {
         }
         let located = |wrong: Wrong| wrong.located(name, text);
         settings.needs_all_founders |= self.needs_all_founders();
+        settings.steady_clock |= self.has_steady_clock();
         if settings.identity.is_none() {
             settings.identity = identity_in(text, folder).map_err(located)?;
         }

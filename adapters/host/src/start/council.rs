@@ -53,7 +53,7 @@ pub fn open_with<S: Service>(
     open_after(
         &Os,
         config,
-        Beginning::default(),
+        Beginning::alone(config, settings),
         (settings.accept_copy, records),
         settings.keys.clone(),
         state,
@@ -131,7 +131,7 @@ pub fn open_with_segments<S: Service, D: Disk>(
     state: S,
 ) -> Result<(Member<S>, Store<D>), OpenError> {
     let options = Options { segment_bytes, salt: config.salt() };
-    recover(config, Beginning::default(), keys, disks, options, state)
+    recover(config, Beginning::alone(config, &Settings::default()), keys, disks, options, state)
 }
 
 fn recover<S: Service, D: Disk>(
@@ -193,7 +193,10 @@ pub(super) fn recover_from<S: Service>(
     signer.roots = roots;
     let clock = hlc::Config { max_offset: pbft.max_offset, reserve: None };
     let setup = council::Config { pbft, clock, epoch: scope.epoch, depth: config.depth };
-    let council = Council::new(setup, state).map_err(OpenError::Machine)?;
+    let mut council = Council::new(setup, state).map_err(OpenError::Machine)?;
+    if beginning.has_steady_clock {
+        council = council.with_steady_clock();
+    }
     let mut core = CouncilMember::new(council, SIZES).map_err(|error| {
         OpenError::Config(ConfigError(format!("request_timeout_ms is too short: {error}")))
     })?;

@@ -145,6 +145,8 @@ impl HeldBack {
 pub(crate) struct ClockWatch {
     present: Option<(Boot, Reading)>,
     is_stored: bool,
+    /// As [`Settings::steady_clock`](crate::config::settings::Settings::steady_clock).
+    is_steady: bool,
 }
 
 impl ClockWatch {
@@ -164,7 +166,11 @@ impl ClockWatch {
             Some(old) if is_step(old.change_to(new)) => (old.followed_by(new), false),
             Some(old) => (Reading { boot: boot.id, ..old }, old.boot == boot.id),
         };
-        Self { present: Some((boot, reading)), is_stored }
+        Self { present: Some((boot, reading)), is_stored, is_steady: false }
+    }
+
+    pub(crate) const fn with_steady_clock(self, is_steady: bool) -> Self {
+        Self { is_steady, ..self }
     }
 
     /// The sum of the steps until now, in microseconds.
@@ -185,6 +191,9 @@ impl ClockWatch {
         stored: HeldBack,
         group: Group<S, H>,
     ) -> Group<S, H> {
+        if self.is_steady {
+            return group.with_steady_clock();
+        }
         let last = group.replica().clock().last();
         group.with_time_held_back(now, self.held_back(now, stored, last)).asking_for_time()
     }

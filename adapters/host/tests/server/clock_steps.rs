@@ -1,12 +1,15 @@
 //! Wall clocks that are set while all nodes are down, or while they start.
 
-use quorate::lease::custody;
-use quorate::time::Wall;
+use quorate::lease::{Command, Name, Response, custody};
+use quorate::time::{Span, Wall};
+use quorate_host::group::council::{Answered, Asked};
 use quorate_host::service::rules::Policy;
+use quorate_host::signing;
+use quorate_host::wire::frame::Kind as Frame;
 use quorate_kit::Kind;
-use quorate_kit::Kind::{Cluster, Hybrid, Raft};
-use quorate_kit::simulated::peers::{acquire, open_and};
-use quorate_kit::simulated::{Computer, GROUP, World};
+use quorate_kit::Kind::{Cluster, Council, Hybrid, Raft};
+use quorate_kit::simulated::peers::{acquire, client, open_and, signed_request};
+use quorate_kit::simulated::{Computer, GROUP, Parts as _, World};
 
 /// Twice the duration of a lease, in milliseconds.
 pub(crate) const TWO_HOURS: u64 = 7_200_000;
@@ -181,4 +184,53 @@ fn a_rebooted_node_that_leads_at_once_lets_a_lease_last_what_it_had_left() {
     assert!(is_held(&mut world));
     world.jump(6 * MINUTE);
     assert!(!is_held(&mut world));
+}
+
+/// Three of four founders, so the group cannot raise its rules.
+fn without_a_founder(kind: Kind, has_steady_clock: bool) -> World {
+    let mut world = World::new(kind);
+    world.adjust(move |_, config| config.settings().steady_clock = has_steady_clock);
+    start_all(&mut world, 0, &[1, 2, 3].map(Computer::new));
+    world.pass(10_000);
+    world
+}
+
+/// Whether a council grants the lease 7 for an hour to this holder.
+fn council_grants(world: &mut World, holder: &str) -> bool {
+    let [scope, holder] = ["7", holder].map(|it| Name::new(it).unwrap());
+    let command = Command::Acquire { scope, holder, duration: Span::secs(3_600) };
+    let asked = Asked::<_, ()>::Command(command).to_bytes().unwrap();
+    let request = signed_request(Council, 11, world.millis(), &asked);
+    let ends = [1, 2, 3].map(|it| world.prove_to(it, client(11)));
+    ends.iter().for_each(|it| it.put(&request));
+    world.pass(10_000);
+    let reply: signing::Reply = ends[0].take(Frame::Reply, GROUP);
+    let answered = Answered::<Response, ()>::from_bytes(&reply.result).unwrap();
+    matches!(answered, Answered::Done(Response::Granted { .. }))
+}
+
+#[test]
+fn a_new_council_with_steady_clock_needs_no_raise_to_ignore_a_step() {
+    for has_steady_clock in [false, true] {
+        let mut world = without_a_founder(Council, has_steady_clock);
+        assert!(council_grants(&mut world, "ann"));
+        world.set_forward += TWO_HOURS;
+        world.pass(30_000);
+        assert_eq!(council_grants(&mut world, "bob"), !has_steady_clock);
+    }
+}
+
+#[test]
+fn a_new_hybrid_group_with_steady_clock_needs_no_raise_to_ignore_a_step_at_a_boot() {
+    for has_steady_clock in [false, true] {
+        let mut world = without_a_founder(Hybrid, has_steady_clock);
+        let client = world.client(world.leader());
+        client.put(&open_and(GROUP, 7, custody::Command::Lease(acquire(7))).concat());
+        assert!(is_held(&mut world));
+        let computers = crash_all(&mut world);
+        world.set_forward += TWO_HOURS;
+        let booted_at = world.millis();
+        start_all(&mut world, booted_at, &computers);
+        assert_eq!(is_held(&mut world), has_steady_clock);
+    }
 }

@@ -56,8 +56,6 @@ pub(super) struct Node {
     pub(super) damage: Option<Damage>,
     /// Why the process ended by itself, or did not start.
     pub(super) ended: Option<String>,
-    /// Whether it has ever ended because of its data, its file or its lies.
-    pub(super) was_refused: bool,
     /// Until when it is not started, until when its process takes no step, and until when its jobs hang.
     pub(super) absent_until: u64,
     pub(super) frozen_until: u64,
@@ -98,7 +96,6 @@ impl Node {
             knew: Vec::new(),
             damage: None,
             ended: None,
-            was_refused: false,
             absent_until: 0,
             frozen_until: 0,
             hangs_until: 0,

@@ -118,7 +118,10 @@ impl Deployment {
         self.programs.start(at);
         let rules = if self.keeper == Some(at) { Policy::Keep } else { self.rules };
         let (merges, liar) = (self.settings.merges, self.liar.as_ref());
-        let flags = Flags { merges, rules, join: &node.join, liar, lies: node.lies };
+        // Runs with right wall clocks cover the files of older releases, which lack the key.
+        let has_steady_clock = self.settings.conditions.families.has(Family::WallClocks);
+        let flags =
+            Flags { merges, rules, has_steady_clock, join: &node.join, liar, lies: node.lies };
         let opened = (self.opener)(&node.file, &computer, now, flags)?;
         if let Some(config) = node.file.of_raft() {
             let of = Identity { group: config.group.id, node: node.id };
@@ -240,7 +243,6 @@ impl Deployment {
         } else if node.is_leaving && self.turnover.is_none() {
             node.absent_until = self.world.now + self.settings.patience();
         } else if node.damage.is_some() || node.is_misconfigured || node.lies {
-            node.was_refused = true;
             self.marks.hit(Mark::Refused);
         } else {
             let what = format!("{name} ends although its data and its file are sound: {why}");

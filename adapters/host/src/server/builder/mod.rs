@@ -398,7 +398,8 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
     let commands = command_limit(settings.max_command_bytes)?;
     let mut config = if choices.merge.is_some() { config } else { config.without_merging() };
     config.keys.clone_from(&settings.keys);
-    let clock = ClockWatch::open(platform, &config.council.data, choices.boot, now);
+    let clock = ClockWatch::open(platform, &config.council.data, choices.boot, now)
+        .with_steady_clock(settings.steady_clock);
     let opened = start::hybrid::open_on(
         platform,
         &config,
@@ -550,7 +551,7 @@ fn council<S: Service, P: Platform>(
     let opened = start::council::open_after(
         platform,
         config,
-        Beginning::default(),
+        Beginning::alone(config, &settings),
         records,
         settings.keys.clone(),
         state,

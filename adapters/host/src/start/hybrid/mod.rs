@@ -143,7 +143,9 @@ pub fn open_with<S: Service<Command: Codec>>(
     now: Now,
 ) -> Result<Opened<S>, StartError> {
     let records = Outbox::Folder(config.council.data.clone());
-    open_on(&Os, config, (settings.accept_copy, records), state, (now, &ClockWatch::default()))
+    let is_steady = settings.steady_clock || config.source.has_steady_clock();
+    let clock = ClockWatch::default().with_steady_clock(is_steady);
+    open_on(&Os, config, (settings.accept_copy, records), state, (now, &clock))
 }
 
 /// Like [`open`], on any platform.

@@ -1,6 +1,5 @@
 //! The family `wall-clocks`: each machine's wall clock is wrong by itself, or all are together. No oracle excuses that.
 
-use crate::nodes::Kind;
 use crate::nodes::deployment::{Deployment, self_name};
 use crate::nodes::files::GROUP;
 use crate::nodes::tenants::Tenancy;
@@ -102,7 +101,6 @@ impl Deployment {
         if !self.has(Family::WallClocks) {
             return Ok(());
         }
-        self.force_rules_past_lost_member()?;
         for scope in ["mace", "orb", "ring"] {
             if self.world.rng.below(3) > 0 {
                 self.correct_wall_clocks();
@@ -117,17 +115,6 @@ impl Deployment {
             self.correct_wall_clocks();
         }
         self.end_episode()
-    }
-
-    /// A council replaces no member. One that is lost early keeps the group below rules 8, where leases rest on the wall clocks. So the
-    /// operator restarts the others with `--force-rules`, as the manual says.
-    fn force_rules_past_lost_member(&mut self) -> Verdict {
-        let is_lost = |at: &usize| self.nodes[*at].was_refused;
-        if self.settings.kind == Kind::Council && self.members().iter().any(is_lost) {
-            self.raise_rules()?;
-            self.require_progress()?;
-        }
-        Ok(())
     }
 
     /// Clocks are set before the lease is granted, or while it is held.

@@ -331,7 +331,7 @@ impl Generation {
 
     pub(crate) fn beginning(&self) -> Beginning {
         let floor = self.end.as_ref().map(|it| (it.stable.stable.checkpoint, it.state.clone()));
-        Beginning { generation: self.number, floor }
+        Beginning { generation: self.number, floor, ..Beginning::default() }
     }
 }
 
