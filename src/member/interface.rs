@@ -115,7 +115,7 @@ pub enum Output {
 pub enum Status {
     /// It waits for its first two syncs.
     Starting,
-    /// It waits until other members accept it.
+    /// It waits until other members accept it, or for a last sync before it stops.
     Waiting,
     /// It takes part. The group may still lack a leader or a quorum.
     Running,
@@ -145,8 +145,7 @@ pub enum Stop {
     /// The group has a command, a snapshot, a [version](crate::StateMachine::newest_version) or rules that this program does not know.
     /// The member goes on from its files when a newer program starts it.
     OlderProgram,
-    /// The state [has failed](crate::StateMachine::has_failed) at a command. The member applies that command again at its next start,
-    /// before it votes.
+    /// The state [has failed](crate::StateMachine::has_failed) at a command. The member applies that command again at its next start.
     StateFailed,
     /// The member has [tried](crate::StateMachine::shrinks_state) a command on a clone of a state that is too large, and that has changed
     /// the state itself. The member first restores the clone from a snapshot. It stops only if no snapshot fits, or if the state still

@@ -55,6 +55,8 @@ pub(super) struct Journal {
     image: Option<u64>,
     /// Whether an image of this start is durable.
     is_open: bool,
+    /// Whether the last seal of this start is written, and not durable yet.
+    is_closing: bool,
     syncing: Option<Sync>,
     /// For the next sync.
     pub(super) written: Written,
@@ -74,6 +76,7 @@ impl Journal {
             durable: None,
             image: None,
             is_open: false,
+            is_closing: false,
             syncing: None,
             written: Written::default(),
         }
@@ -81,6 +84,10 @@ impl Journal {
 
     pub(super) const fn is_open(&self) -> bool {
         self.is_open
+    }
+
+    pub(super) const fn is_closing(&self) -> bool {
+        self.is_closing
     }
 
     pub(super) const fn is_syncing(&self) -> bool {
@@ -144,13 +151,17 @@ impl Context<'_> {
         self.flush();
     }
 
+    fn take_sync(&mut self, receipt: Receipt) -> Option<Sync> {
+        let is_meant =
+            |it: &mut Sync| (self.own.run.number, it.number) == (receipt.run, receipt.number);
+        let sync = self.journal.syncing.take_if(is_meant)?;
+        self.journal.durable = Some(sync.number);
+        Some(sync)
+    }
+
     /// Takes the end of a sync, and returns what it has made durable.
     pub(super) fn confirm(&mut self, receipt: Receipt) -> Option<Written> {
-        let Sync { number, written, .. } = self
-            .journal
-            .syncing
-            .take_if(|it| (self.own.run.number, it.number) == (receipt.run, receipt.number))?;
-        self.journal.durable = Some(number);
+        let Sync { number, written, .. } = self.take_sync(receipt)?;
         if self.journal.image.take_if(|it| *it <= number).is_some() {
             self.journal.is_open = true;
             // From now on, the loss of the new file must not look like a return to the old one.
@@ -181,10 +192,18 @@ impl Context<'_> {
         self.begin_sync();
     }
 
-    /// Lets the records so far count, even if the step is never [finished](Self::finish).
-    pub(super) fn seal_early(&mut self) {
+    /// Lets the records so far count, although the member is about to stop. No later record does.
+    pub(super) fn seal_last(&mut self) {
         self.seal();
         self.begin_sync();
+        self.journal.is_closing = !self.has_halted;
+    }
+
+    /// Takes the end of a sync after the [last seal](Self::seal_last), and begins another one if that is not durable yet.
+    pub(super) fn confirm_last(&mut self, receipt: Receipt) {
+        self.take_sync(receipt);
+        self.begin_sync();
+        self.journal.is_closing = self.journal.is_syncing();
     }
 
     fn begin_sync(&mut self) {

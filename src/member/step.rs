@@ -33,6 +33,7 @@ impl<M: Mode> Machine for Member<M> {
     fn deadline(&self) -> Option<Instant> {
         match self.status {
             Status::Starting => (!self.journal.is_syncing()).then_some(self.now),
+            Status::Waiting if self.journal.is_closing() => None,
             Status::Waiting | Status::Running => {
                 let gives_up_at = disk_deadline(&self.mode, &self.journal, &self.own);
                 self.mode.deadline().into_iter().chain(gives_up_at).min()
@@ -62,6 +63,9 @@ impl<M: Mode> Member<M> {
             out,
             has_halted: false,
         };
+        if cx.journal.is_closing() {
+            return await_last_sync(mode, status, input, cx);
+        }
         match (input, *status) {
             (_, Status::Left | Status::Stopped(_)) => return Err(Refused::Stopped),
             (Input::Synced(receipt), _) => {
@@ -88,7 +92,7 @@ impl<M: Mode> Member<M> {
             }
         }
         self.now = cx.now.mono;
-        if cx.journal.is_open() {
+        if cx.journal.is_open() && mode.why_unusable().is_none() {
             if cx.is_due(disk_deadline(mode, cx.journal, cx.own)) {
                 step_down(mode, cx);
             }
@@ -104,6 +108,11 @@ impl<M: Mode> Member<M> {
             cx.give_up();
             cx.has_halted = true;
         }
+        if cx.journal.is_closing() {
+            *status = Status::Waiting;
+            (cx.out)(Output::Status(*status));
+            return Ok(());
+        }
         cx.finish(|cx| mode.image(cx));
         if cx.has_halted {
             *status = Status::Stopped(unusable.unwrap_or(super::Stop::NoRoom));
@@ -117,6 +126,26 @@ impl<M: Mode> Member<M> {
         }
         Ok(())
     }
+}
+
+/// A member reports its stop once its last records are durable, because the host may then end at once.
+#[cold]
+fn await_last_sync(
+    mode: &impl Mode,
+    status: &mut Status,
+    input: Input<'_>,
+    cx: &mut Context<'_>,
+) -> Result<(), Refused> {
+    match input {
+        Input::Synced(receipt) => cx.confirm_last(receipt),
+        Input::Read(_) | Input::Remove(_) => return Err(Refused::NotLeader { leader: None }),
+        Input::Tick | Input::Frame { .. } | Input::Request { .. } => {}
+    }
+    if !cx.journal.is_closing() {
+        *status = Status::Stopped(mode.why_unusable().unwrap_or(super::Stop::StateFailed));
+        cx.output(Output::Status(*status));
+    }
+    Ok(())
 }
 
 /// When a leader gives up on the sync that is under way. Raft watches only its own writes, and requests wait behind any sync. So without

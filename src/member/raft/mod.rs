@@ -154,7 +154,7 @@ impl<S: State> Raft<S> {
         if self.replica.raft().stopped().is_some() && self.why_unusable().is_some() {
             self.store_commit(cx);
             // The step will end like a crash. Nothing that it has written so far depends on the unusable state.
-            cx.seal_early();
+            cx.seal_last();
         } else if self.replica.overflows() && self.replica.applied().entry.index > applied {
             self.store_commit(cx);
         }

@@ -195,6 +195,41 @@ fn a_group_goes_on_after_its_stopped_members_were_restarted_in_a_loop() {
     }
 }
 
+/// A host may reset its board, or end its process with writes in a queue, as soon as it hears of the stop.
+#[test]
+fn a_group_goes_on_after_its_hosts_lost_their_caches_at_each_stop() {
+    let group = &mut first_release::<Plain>(Policy::Raise);
+    let stopped = |it: &Sandbox<Plain>| {
+        (0..4).find(|at| matches!(member(it, *at).status(), Status::Stopped(_)))
+    };
+    begin(group, 1, &NORMAL(Command::Risky(100)));
+    for _ in 0..16 * SMALL.runs {
+        group.run_until(Span::secs(1), |it| stopped(it).is_some());
+        while let Some(at) = stopped(group) {
+            let durable = group.hosts[at].disk.durable.clone();
+            group.crash(at);
+            group.hosts[at].disk.durable = durable;
+            restart(group, at, Release::First);
+        }
+    }
+    roll_out(group, &[0, 1, 2, 3], Release::Second);
+    group.run(Span::secs(10));
+    assert_eq!(stock(group, 1), Outcome::Done(101));
+}
+
+#[test]
+fn a_raft_member_whose_state_has_failed_stops_before_it_votes_again() {
+    let group = &mut first_release::<Plain>(Policy::Raise);
+    let _ = group.ask(1, &NORMAL(Command::Risky(100)));
+    let has_leader = |it: &Sandbox<Plain>| {
+        it.members().any(|it| it.status() == Status::Running && it.leader().is_some())
+    };
+    for nth in 0..4 {
+        (0..4).for_each(|at| restart(group, at, Release::First));
+        assert!(!group.run_until(Span::secs(3), has_leader), "an election after start {nth}");
+    }
+}
+
 /// The last member is down with the first release. `commands` follow the raise.
 fn is_forced_by<M: ShopMode>(needed: usize, commands: u64) {
     let group = &mut first_release::<M>(Policy::Raise);
