@@ -9,7 +9,7 @@
 //!
 //! A word travels as a [`Status`] of the highest view, which no member reaches. So each host that passes a status on passes words on too.
 //!
-//! If the state [ignores time](StateMachine::IGNORES_TIME), there are no words. From rules 7 on, the primary then only counts timestamps up.
+//! If the state [ignores time](StateMachine::IGNORES_TIME), there are no words. From rules 7 on, or if the host says so, the primary then only counts timestamps up.
 
 use super::older::WallClock;
 use super::{Council, Output, Request};
@@ -111,7 +111,8 @@ impl<S: StateMachine> Council<S> {
 
     /// Whether the primary takes no timestamp from a clock.
     pub(super) fn counts_stamps_up(&self) -> bool {
-        S::IGNORES_TIME && self.machine.rules_number() >= Some(RulesNumber::SEVENTH)
+        S::IGNORES_TIME
+            && (self.time.is_chosen || self.machine.rules_number() >= Some(RulesNumber::SEVENTH))
     }
 
     /// The time by which timestamps are made and checked.

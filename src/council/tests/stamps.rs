@@ -41,6 +41,20 @@ fn only_a_state_that_ignores_time_takes_a_proposal_of_any_age() {
     assert!(!is_taken::<false, false>() && !is_taken::<true, true>());
 }
 
+/// The charter of a hybrid group below rules 7 is such a state.
+#[test]
+fn a_steady_council_whose_state_ignores_time_needs_no_wall_clock() {
+    let mut group = Group::<true>::start();
+    let mut primary = group.members.remove(0).with_steady_clock();
+    let now = Now { mono: Instant::from_micros(group.now), wall: None };
+    let requests = [add(1, 1, 1)];
+    let digest = digest_of(&requests);
+    primary.step(now, Input::Request { digest, request: &requests[0] }, &mut Vec::new()).unwrap();
+    assert_eq!(primary.to_propose().count(), 1);
+    let proposal = Input::Propose { digest, requests: &requests };
+    assert_eq!(primary.step(now, proposal, &mut Vec::new()), Ok(()));
+}
+
 #[test]
 fn a_stamp_that_is_ahead_is_committed_when_the_clocks_reach_it() {
     let mut group = Timed::start();

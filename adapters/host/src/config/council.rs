@@ -164,7 +164,7 @@ impl Config {
 
     /// Whether the last file that this process has read for the member's data folder has `steady_clock`. This type has no room for it.
     pub(crate) fn has_steady_clock(&self) -> bool {
-        source::is_steady_council(&self.data)
+        source::is_steady_council(self)
     }
 
     /// Checks everything that does not depend on a file.
@@ -326,7 +326,7 @@ pub(super) fn of_tables(file: &File, folder: &Path) -> Result<Config, Wrong> {
         window: file.group.window,
     };
     let Err((part, what)) = config.check_parts() else {
-        source::remember_council(&config.data, *steady_clock);
+        source::remember_council(&config, *steady_clock);
         return Ok(config);
     };
     let table = match part {
@@ -398,6 +398,15 @@ mod tests {
             read(&good().replace("[group]", "steady_clock = true\n[group]")).has_steady_clock()
         );
         assert!(!read(&good()).has_steady_clock());
+    }
+
+    #[test]
+    fn a_program_that_moves_the_data_folder_keeps_the_steady_clock() {
+        // No other test has this address.
+        let text = good().replace("[group]", "steady_clock = true\n[group]").replace(":0", ":7777");
+        let mut config = Config::parse(&text, Path::new("/etc/moved")).unwrap();
+        config.data = PathBuf::from("/var/lib/moved");
+        assert!(config.has_steady_clock());
     }
 
     #[test]

@@ -4,7 +4,9 @@
 //! remembers the last text that it has read for each data folder, and the start of a node looks there.
 
 use super::settings::Settings;
-use super::{Config, Error, File, NodeConfig, Wrong, divergence_in, identity_in, parse_file};
+use super::{
+    Config, Error, File, NodeConfig, Wrong, council, divergence_in, identity_in, parse_file,
+};
 use quorate::group::degraded;
 use quorate::time::Span;
 use std::path::{Path, PathBuf};
@@ -13,17 +15,21 @@ use std::sync::{Mutex, PoisonError};
 /// The newest text is the last.
 static READ: Mutex<Vec<(NodeConfig, Source)>> = Mutex::new(Vec::new());
 
-/// The data folders of the members of councils whose last text has `steady_clock`.
-static STEADY_COUNCILS: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
+/// The same for the members of councils, of whose texts only `steady_clock` is needed.
+static COUNCILS: Mutex<Vec<(council::Config, bool)>> = Mutex::new(Vec::new());
 
-pub(super) fn remember_council(data: &Path, has_steady_clock: bool) {
-    let mut steady = STEADY_COUNCILS.lock().unwrap_or_else(PoisonError::into_inner);
-    steady.retain(|it| it != data);
-    steady.extend(has_steady_clock.then(|| data.to_owned()));
+pub(super) fn remember_council(member: &council::Config, has_steady_clock: bool) {
+    let mut read = COUNCILS.lock().unwrap_or_else(PoisonError::into_inner);
+    read.retain(|it| it.0.data != member.data);
+    read.push((member.clone(), has_steady_clock));
 }
 
-pub(super) fn is_steady_council(data: &Path) -> bool {
-    STEADY_COUNCILS.lock().unwrap_or_else(PoisonError::into_inner).iter().any(|it| it == data)
+/// Finds the text as [`Source::of`] does.
+pub(super) fn is_steady_council(member: &council::Config) -> bool {
+    let read = COUNCILS.lock().unwrap_or_else(PoisonError::into_inner);
+    let by_address =
+        || read.iter().rfind(|it| (it.0.me, &it.0.listen) == (member.me, &member.listen));
+    read.iter().find(|it| it.0.data == member.data).or_else(by_address).is_some_and(|it| it.1)
 }
 
 /// A file, for what only a node that starts reads of it: clients use it too, and lack the node's certificate.

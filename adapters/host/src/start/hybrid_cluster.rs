@@ -305,7 +305,13 @@ fn council<S: Service>(
     let is_directory = seat.config.node.group.id == DIRECTORY.number();
     let paths = if is_directory { Paths::Never } else { Paths::WithNode };
     let keys = (own.keys.clone(), Arc::clone(&own.roots), paths);
-    let member = recover_from(&config, seat.generation.beginning(), keys, read, rules)?;
+    let member = recover_from(
+        &config,
+        seat.generation.beginning(own.wall_clock.is_steady()),
+        keys,
+        read,
+        rules,
+    )?;
     let seen = stored.seen.iter().filter_map(|(_, it)| postcard::from_bytes(it).ok());
     Ok(member
         .with_seen(seen.collect())

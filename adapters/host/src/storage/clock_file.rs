@@ -173,6 +173,10 @@ impl ClockWatch {
         Self { is_steady, ..self }
     }
 
+    pub(crate) const fn is_steady(&self) -> bool {
+        self.is_steady
+    }
+
     /// The sum of the steps until now, in microseconds.
     pub(crate) fn steps(&self, now: Now) -> Option<i64> {
         let (boot, last) = self.present?;

@@ -213,7 +213,7 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
     let council = super::council::open_after(
         platform,
         &config.council,
-        generation.beginning(),
+        generation.beginning(clock.is_steady()),
         for_council,
         config.keys.clone(),
         rules,

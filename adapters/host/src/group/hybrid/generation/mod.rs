@@ -329,9 +329,9 @@ impl Generation {
         vec![council::Packet::Stable(stable), state]
     }
 
-    pub(crate) fn beginning(&self) -> Beginning {
+    pub(crate) fn beginning(&self, has_steady_clock: bool) -> Beginning {
         let floor = self.end.as_ref().map(|it| (it.stable.stable.checkpoint, it.state.clone()));
-        Beginning { generation: self.number, floor, ..Beginning::default() }
+        Beginning { generation: self.number, floor, has_steady_clock }
     }
 }
 
