@@ -232,7 +232,8 @@ impl<S: StateMachine> Council<S> {
             steady.questions.ask();
         }
         if self.pbft.leads() && has_requests && !steady.questions.is_awaited() {
-            words.fall_back(now.mono, steady, &own, self.pbft.stamped().max(self.at.stamp));
+            let last = self.pbft.stamped().max(self.at.stamp);
+            words.fall_back(now.mono, steady, &own, last, None);
         }
         if words.is_time_withheld(now.mono, steady, &own) {
             self.pbft.end_turn();

@@ -96,8 +96,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
 
         let clock = self.replica.steady_clock_mut();
         self.words.follow(now, clock, &own);
-        if gives_stamps && self.words.are_settled(now.mono, &own) {
-            self.words.fall_back(now.mono, clock, &own, last);
+        if gives_stamps {
+            // Answers that are under way may raise members that are far behind. On a slow network some always are under way, and the
+            // followers would refuse every entry of a leader that is a little ahead.
+            let most = (!self.words.are_settled(now.mono, &own)).then(|| clock.slack());
+            self.words.fall_back(now.mono, clock, &own, last, most);
         }
         let differs = clock.is_far_from_wall(now);
         clock.questions.ask_while(now.mono, differs && may_ask);

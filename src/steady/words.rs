@@ -157,19 +157,24 @@ impl Words {
         }
     }
 
-    /// Sets the clock of a member that is about to give timestamps back to what the others accept. `last` is the last timestamp.
+    /// Sets the clock of a member that is about to give timestamps back to what the others accept, unless that is further than `most`. `last` is the
+    /// last timestamp.
     pub(crate) fn fall_back(
         &self,
         now: Instant,
         clock: &mut SteadyClock,
         own: &Listener,
         last: Stamp,
+        most: Option<Span>,
     ) {
         let fresh = self.heard.iter().filter(|it| it.1.is_fresh(now)).map(|it| *it.0).collect();
         let reached = self.reached(now, own, clock.read(now), |it| it.is_fresh(now));
         if let Some(time) = reached.filter(|_| is_enough(fresh, own)) {
             let lowest = last.time().after(clock.headroom());
-            clock.fall(now, time.after(clock.tolerance()).max(lowest));
+            let to = time.after(clock.tolerance()).max(lowest);
+            if most.is_none_or(|it| clock.read(now).since(to) <= it) {
+                clock.fall(now, to);
+            }
         }
     }
 

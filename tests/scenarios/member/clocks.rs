@@ -212,11 +212,11 @@ const WALLS: [[Setting; 4]; 4] = [
 ];
 
 /// How often the leader changes in 50 s under load, beside a lease. After a minute any leader of a hybrid group hands over.
-fn changes_on_a_wan<M: Leasing>(walls: [Setting; 4], class: Class, jitter: Span) -> usize {
+fn changes_on_a_wan<M: Leasing>(walls: [Setting; 4], class: Class, seed: u64) -> usize {
     let config = Sandbox::<M>::config(4).with_election_timeout(Span::secs(1));
-    let group = &mut Sandbox::<M>::new(&config, table(), 1).unwrap();
+    let group = &mut Sandbox::<M>::new(&config, table(), seed).unwrap();
     group.hosts.iter_mut().for_each(|it| it.link.latency = Span::millis(75));
-    group.jitter = jitter;
+    group.jitter = Span::millis(20);
     group.run(Span::secs(5));
     assert!(is_granted(group, class, "ann"));
     let first = leader(group);
@@ -230,7 +230,8 @@ fn changes_on_a_wan<M: Leasing>(walls: [Setting; 4], class: Class, jitter: Span)
             }
         }
         group.run(Span::millis(20));
-        let leader = member(group, 0).leader().unwrap_or(last);
+        let leads = |at: &usize| member(group, *at).leader() == Some(group.node_at(*at));
+        let leader = (0..4).find(leads).map_or(last, |at| group.node_at(at));
         changes += usize::from(std::mem::replace(&mut last, leader) != leader);
     }
     changes
@@ -238,22 +239,22 @@ fn changes_on_a_wan<M: Leasing>(walls: [Setting; 4], class: Class, jitter: Span)
 
 #[test]
 fn round_trips_of_300_ms_replace_no_leader_of_raft() {
-    let changes =
-        WALLS.map(|it| changes_on_a_wan::<Raft<Table>>(it, Request::Normal, Span::millis(20)));
+    let changes = WALLS.map(|it| changes_on_a_wan::<Raft<Table>>(it, Request::Normal, 1));
     assert_eq!(changes, [0; 4]);
 }
 
 #[test]
 fn round_trips_of_300_ms_replace_no_leader_of_a_hybrid_group() {
-    let changes = WALLS.map(|it| changes_on_a_wan::<Mixed>(it, Request::Normal, Span::millis(20)));
+    let changes = WALLS.map(|it| changes_on_a_wan::<Mixed>(it, Request::Normal, 1));
     assert_eq!(changes, [0; 4]);
 }
 
 #[test]
 fn round_trips_of_300_ms_replace_no_leader_beside_critical_commands() {
-    let changes =
-        WALLS.map(|it| changes_on_a_wan::<Mixed>(it, Request::Critical, Span::millis(20)));
-    assert_eq!(changes, [0; 4]);
+    for seed in 3..=4 {
+        let changes = WALLS.map(|it| changes_on_a_wan::<Mixed>(it, Request::Critical, seed));
+        assert_eq!(changes, [0; 4], "seed {seed}");
+    }
 }
 
 #[test]
