@@ -7,6 +7,7 @@ use super::{Finding, Note, OPERATOR, Purpose, Schedule};
 use crate::id::NodeId;
 use crate::member::client::Request;
 use crate::member::{Member, Mode, Status, Stop};
+use crate::rules::{Policy, RulesNumber};
 use crate::time::Span;
 use alloc::{format, string::String, vec::Vec};
 
@@ -171,6 +172,7 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         if self.group.config.limits().snapshot < 8 << 10 {
             return Ok(());
         }
+        self.force_rules_past_lost_members()?;
         self.require("the state stays too large", &|it| {
             let fits = it.correct().flatten().all(|it| !it.mode.replica().is_too_large());
             if !fits {
@@ -178,6 +180,23 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
             }
             Ok(fits)
         })
+    }
+
+    /// Only snapshots with rules 8 leave old responses out. If those fill the state, and a lost member holds the rules back, the operator
+    /// forces them as the manual says.
+    fn force_rules_past_lost_members(&mut self) -> Result<(), Finding> {
+        let is_stuck = |it: &Member<M>| {
+            it.rules_number() < RulesNumber::EIGHTH && it.mode.replica().is_too_large()
+        };
+        if self.correct().flatten().any(is_stuck) {
+            self.group.config = self.group.config.clone().with_upgrades(Policy::Force);
+            for at in 0..self.group.hosts.len() {
+                if self.is_correct_member(self.group.node_at(at)) {
+                    self.start(at)?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Each former member that starts with the present contacts learns of its removal.

@@ -287,7 +287,8 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
         let node = host.node;
         if let Some(member) = &host.member {
             let is_judged = !self.watch.faulty.contains(&node)
-                && !matches!(member.status(), Status::Stopped(_));
+                && !matches!(member.status(), Status::Stopped(_))
+                && !member.journal.is_closing();
             if is_judged && self.applied.insert(node, member.applied()) != Some(member.applied()) {
                 let founders = self.group.config.founders.iter().map(|it| it.id);
                 self.watch.check_version(node, member.group_version(), founders)?;
