@@ -14,7 +14,7 @@
 //! A joint configuration with automatic leave is ended by the first leader that finds it committed, even if
 //! another leader began it. A leader that is no longer a voter keeps leading until that change is committed,
 //! without counting itself, and then steps down. It sends the commit to its followers first, because they
-//! could not learn it otherwise.
+//! could not learn it otherwise. Until a member knows that its removal is committed, it may also be elected (4.2.2).
 
 use super::{Configuration, Output, Raft, Role};
 use crate::event::SteppedDown;

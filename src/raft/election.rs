@@ -8,7 +8,7 @@
 use super::byzantine::Quorums;
 use super::follower::Following;
 use super::leadership::Leadership;
-use super::{Message, Output, Raft, Role};
+use super::{Configured, Message, Output, Raft, Role};
 use crate::event::{Event, Ignored, SteppedDown};
 use crate::id::{EntryId, Members, Slot, Term};
 use crate::machine::Outbox;
@@ -86,15 +86,30 @@ impl Raft {
 
     /// Whether this member could be elected, judged by its configuration, its disk and its log.
     pub(super) fn may_campaign(&self) -> bool {
-        let configuration = self.configuration();
-        let electable = configuration.electorate().minus(configuration.witnesses());
         let last = self.log.last().index;
         let has_room = |term| self.last_index_with_room(term, last, None) > last;
-        electable.contains(self.config.me)
-            // Among liars the members are not in the log.
-            && (self.log.configured().at >= self.config.since || self.has_liars())
-            && self.disk.has_ballot()
-            && self.term.next().is_some_and(has_room)
+        self.is_electable() && self.disk.has_ballot() && self.term.next().is_some_and(has_room)
+    }
+
+    /// Whether this member is a voter, or was one before a change that it does not know to be committed (4.2.2).
+    ///
+    /// The others may lack that change. They then need this member's vote, and it refuses them because its log is longer. So it must be able
+    /// to lead. Its own vote does not count, and it steps down once the change is committed.
+    fn is_electable(&self) -> bool {
+        let me = self.config.me;
+        let is_voter_in = |it: &Configured| {
+            self.is_meant_by(it)
+                && it.configuration.electorate().minus(it.configuration.witnesses()).contains(me)
+        };
+        let newest = self.log.configured();
+        let is_leaving = newest.at > self.commit && !newest.configuration.electorate().contains(me);
+        let before = self.log.configurations().rev().nth(1).filter(|_| is_leaving);
+        is_voter_in(before.unwrap_or(newest))
+    }
+
+    /// Whether this member's slot in a configuration is its own, and not that of a former owner. Among liars the members are not in the log.
+    pub(crate) fn is_meant_by(&self, configured: &Configured) -> bool {
+        configured.at >= self.config.since || self.has_liars()
     }
 
     /// Becomes a candidate in the next term. `asked_to` is set if the leader requested it (leadership

@@ -7,8 +7,8 @@
 //! the leader keeps no progress of its followers. After it wakes up it learns their progress as a new leader
 //! does.
 //!
-//! **What wakes a member:** every input except a tick, a completed write, a late answer to a heartbeat, or a suspicion of a member that is
-//! not the leader. A quiesced leader has no timer, so a replica that still has a change of the roster to make
+//! **What wakes a member:** every input except a tick, a completed write, a late answer to a heartbeat, a former member's pre-vote, or a
+//! suspicion of a member that is not the leader. A quiesced leader has no timer, so a replica that still has a change of the roster to make
 //! wakes it with a suspicion of the leader itself.
 //! - The leader then begins a round at once, and counts the time without messages against no follower.
 //! - A follower sends a message to its leader, which wakes the leader too, and restarts its election timer.
@@ -93,6 +93,14 @@ impl Raft {
             leading.late = leading.late.without(from);
         }
         is_late && (term, matched) == (self.term, self.log.last().index)
+    }
+
+    /// Whether this input is the pre-vote of a member that does not know that its removal is committed. All members of a quiesced group do.
+    pub(super) fn is_canvass_of_former_member(&self, input: &Input) -> bool {
+        let Input::Message { from, message: Message::PreVote { last, .. } } = *input else {
+            return false;
+        };
+        !self.configuration().members().contains(from) && self.log.contains(last)
     }
 
     /// Quiesces the group.

@@ -58,7 +58,7 @@ impl Raft {
         self.check(&input)?;
         self.update_time(now, out);
         if self.is_quiesced() {
-            if self.take_late_answer(&input) {
+            if self.take_late_answer(&input) || self.is_canvass_of_former_member(&input) {
                 return Ok(());
             }
             self.unquiesce(&input);

@@ -135,11 +135,22 @@ Adopt(n, term) == term > Term(n) /\ NewTerm(n, term, None, "follower", {})
 \* election::step_down. A candidate may give up in the same way.
 StepDown(n) == ~Is(n, "follower") /\ OnlySet(n, As(n, "follower", {}))
 
+\* election::is_electable. A member that leaves may campaign until it knows that this is committed.
+IsElectable(n) ==
+    LET Electorate(config) == config.voters \cup config.outgoing
+        IsVoterIn(config) == n \in Electorate(config) \ config.witnesses
+    IN \/ IsVoterIn(Config(n))
+       \/ /\ n \notin Electorate(Config(n))
+          /\ \E i \in node[n].commit + 1..Len(Log(n)) :
+                /\ Log(n)[i].config # None
+                /\ \A later \in i + 1..Len(Log(n)) : Log(n)[later].config = None
+                /\ IsVoterIn(ConfigOf(Prefix(Log(n), i - 1)))
+
 \* election::may_campaign
 MayCampaign(n) ==
     /\ ~Is(n, "leader")
     /\ HasBallot(n)
-    /\ LET config == Config(n) IN n \in (config.voters \cup config.outgoing) \ config.witnesses
+    /\ IsElectable(n)
 
 \* election::start_pre_vote. The term does not change.
 StartPreVote(n) == MayCampaign(n) /\ OnlySet(n, As(n, "pre-candidate", {n}))

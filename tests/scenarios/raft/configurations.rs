@@ -250,8 +250,9 @@ fn a_removed_leader_does_not_lead_after_a_restart() {
     for c in [&mut c, &mut unheard] {
         c.restart(0);
         assert_eq!((voters(c, 0), c.machine(0).vote()), (set(&[1, 2]), Some(Slot::new(0))));
-        assert!(!wins_election(c, 0));
         assert_eq!((c.machine(0).role(), c.machine(0).term()), ("follower", Term::new(1)));
+        // It may be elected, because it does not know that its removal is committed. It then commits that, and steps down.
+        assert!(!wins_election(c, 0));
         c.heal();
         assert!(wins_election(c, 1));
         c.pass(Span::millis(60));

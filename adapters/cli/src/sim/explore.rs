@@ -35,8 +35,9 @@ impl Explore {
         if let Some(mut model) = group::Group::named(&self.model) {
             return conclude(explore(&mut model, most, false));
         }
-        let Some(shape) = raft::Shape::named(&self.model) else {
+        let Some(mut model) = raft::Group::named(&self.model) else {
             let names = raft::Shape::NAMED.iter().map(|it| it.0);
+            let names = names.chain(raft::Group::REMOVING.iter().map(|it| it.0));
             let names = names.chain(group::Shape::NAMED.iter().map(|it| it.0));
             let names = names.chain(group::Group::APPOINTING.iter().map(|it| it.0));
             let names: Vec<_> = names.chain(pbft::Shape::NAMED.iter().map(|it| it.0)).collect();
@@ -44,7 +45,7 @@ impl Explore {
             let line = format!("there is no model `{}`; the models are {names}", self.model);
             return conclude(Err(Failure::Usage(line)));
         };
-        conclude(explore(&mut raft::Group::new(shape), most, false))
+        conclude(explore(&mut model, most, false))
     }
 }
 

@@ -50,6 +50,18 @@ fn a_voter_added_by_a_joint_configuration() {
 }
 
 #[test]
+fn a_group_of_two_can_elect_a_leader_from_every_state_of_a_removal() {
+    for name in ["raft-remove-leader", "raft-remove-follower", "raft-remove-leader-joint"] {
+        let mut group = Group::named(name).expect("there is such a model");
+        let (progress, end) = search(&mut group, 2_000_000, |_, _| {});
+        if let End::Broken { from, path, broken } = end {
+            panic!("{name}: {broken}\n{}", group.story(&from, &path));
+        }
+        assert_eq!(progress.frontier, 0, "{name}");
+    }
+}
+
+#[test]
 fn the_number_of_states_does_not_depend_on_the_first_candidate() {
     let shape = Shape { proposals: 1, restarts: 1, ..Shape::STILL };
     let counts = [0, 1, 2].map(|first| explored(Shape { first, ..shape }).0);

@@ -29,9 +29,10 @@ pub(super) fn describe(
             line(format!("n{slot} has received no answers from a quorum for an election timeout"))
         }
         Move::Propose => line(format!("n{slot} receives a proposal")),
-        Move::Admit { joint: false } => line(format!("n{slot} is asked to add a voter")),
-        Move::Admit { joint: true } => {
-            line(format!("n{slot} is asked to add a voter, by a joint configuration"))
+        Move::Admit { joint } => {
+            let what = member.leaver.map_or("add a voter".to_owned(), |it| format!("remove n{it}"));
+            let how = if joint { ", by a joint configuration" } else { "" };
+            line(format!("n{slot} is asked to {what}{how}"));
         }
         Move::Persist(count) => line(format!("n{slot} has {count} more writes on disk")),
         Move::Restart(kept) => {

@@ -246,7 +246,9 @@ pub fn commits_its_own(past: &mut Past, member: &Facts) -> Result<(), Broken> {
         return Ok(());
     }
     let last = member.log.get(commit - 1).copied().unwrap_or(0);
-    if !member.leads || last != member.term {
+    // A leader that commits its own removal steps down in the same step.
+    let has_led = past.led.get(usize::from(member.term)) == Some(&(1 << member.me));
+    if !(member.leads || has_led) || last != member.term {
         return broken("commitment", format!("n{} commits {commit} as {member:?}", member.me));
     }
     past.committed[known..commit].copy_from_slice(&member.log[known..commit]);

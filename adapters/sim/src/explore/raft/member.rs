@@ -66,7 +66,7 @@ pub enum Move {
     /// Its host proposes an entry.
     Propose,
     /// Its host asks it to add the last slot as a voter, in one step or by a joint configuration
-    /// that is left automatically.
+    /// that is left automatically. In a [model of a removal](super::Group::REMOVING) it asks for that.
     Admit {
         /// Whether by a joint configuration.
         joint: bool,
@@ -111,6 +111,8 @@ pub struct Member {
     machine: Raft,
     image: Image,
     pending: Vec<(Receipt, Write)>,
+    /// The voter that [`Move::Admit`] removes, in a model whose change adds none.
+    pub(super) leaver: Option<Slot>,
 }
 
 impl Member {
@@ -151,7 +153,7 @@ impl Member {
                 None => Write::Append { term, first: index, last: index },
             });
         }
-        let mut member = Self { machine, image, pending: Vec::new() };
+        let mut member = Self { machine, image, pending: Vec::new(), leaver: None };
         let outputs = member.step(Now::mono(0), Input::Tick).unwrap_or_default();
         (member, outputs)
     }
@@ -182,9 +184,11 @@ impl Member {
             Move::Nudge => next.step(Now::mono(0), Input::Tick),
             Move::Propose => next.step(Now::mono(0), Input::Propose { count: 1 }),
             Move::Admit { joint } => {
-                let joins = [Change::AddVoter(Slot::new(MOST_NODES as u8 - 1))];
+                let joins = Change::AddVoter(Slot::new(MOST_NODES as u8 - 1));
+                let change = [self.leaver.map_or(joins, Change::Remove)];
                 let now = *next.machine.configuration();
-                let after = if joint { now.enter_joint(true, &joins) } else { now.simple(&joins) };
+                let after =
+                    if joint { now.enter_joint(true, &change) } else { now.simple(&change) };
                 let change = after.ok().filter(|after| *after != now).map(Input::Reconfigure);
                 change.and_then(|change| next.step(Now::mono(0), change))
             }
@@ -194,7 +198,7 @@ impl Member {
             Move::Restart(kept) => {
                 next.sync(kept);
                 let (restarted, outputs) = Self::boot(next.machine.config().clone(), next.image);
-                next = restarted;
+                next = Self { leaver: self.leaver, ..restarted };
                 Some(outputs)
             }
         };

@@ -32,7 +32,8 @@
 //! **Symmetry**: members are interchangeable until the first election timeout fires, so the first
 //! one is always that of n0. A test checks that the choice makes no difference.
 //!
-//! **A configuration change** adds the last slot as a voter. That member begins with an empty log.
+//! **A configuration change** adds the last slot as a voter, which begins with an empty log, or removes
+//! a founder. From every state of a change, the group must be able to elect a leader (`electable.rs`).
 //! Every member uses the newest configuration in its own log. A leader may then have more messages
 //! to send than it sends in one step, and any input makes it continue. So even an answer that is
 //! otherwise ignored may have an effect; it is removed all the same, because an early tick, which
@@ -41,6 +42,7 @@
 //! The limits of a model are its [`Shape`]: the number of terms, proposals, configuration changes,
 //! heartbeats and crashes.
 
+mod electable;
 mod event_log;
 pub mod laws;
 pub mod member;
@@ -110,6 +112,10 @@ enum Outcome {
 #[derive(Clone, Debug)]
 pub struct Group {
     shape: Shape,
+    /// The founder that the change removes. Without one, the change adds a voter.
+    leaver: Option<Slot>,
+    /// The members of the states from which an election was tried.
+    electable: Numbered<[u32; MOST_NODES]>,
     members: Numbered<Member>,
     facts: Vec<Facts>,
     moves: Numbered<Move>,
@@ -123,7 +129,37 @@ pub struct Group {
     removals: Cache<u32>,
 }
 
+const REMOVAL: Shape = Shape {
+    nodes: 2,
+    changes: 1,
+    terms: 2,
+    silences: 1,
+    restarts: 1,
+    reigned: true,
+    ..Shape::STILL
+};
+
 impl Group {
+    /// The models that remove a voter, with its slot. n0 is the first leader.
+    pub const REMOVING: &[(&str, Shape, u8)] = &[
+        ("raft-remove-leader", REMOVAL, 0),
+        ("raft-remove-follower", REMOVAL, 1),
+        ("raft-remove-leader-joint", Shape { jointly: true, ..REMOVAL }, 0),
+        ("raft-3-remove-leader", Shape { nodes: 3, ..REMOVAL }, 0),
+    ];
+
+    /// The model with one of these names, or with one of [`Shape::NAMED`].
+    pub fn named(name: &str) -> Option<Self> {
+        let Some(&(_, shape, leaver)) = Self::REMOVING.iter().find(|it| it.0 == name) else {
+            return Shape::named(name).map(Self::new);
+        };
+        Some(Self { leaver: Some(Slot::new(leaver)), ..Self::new(shape) })
+    }
+
+    fn founders(&self) -> u8 {
+        if self.leaver.is_some() { self.shape.nodes } else { self.shape.founders() }
+    }
+
     /// Creates the model of a group.
     ///
     /// # Panics
@@ -133,6 +169,8 @@ impl Group {
         assert!(usize::from(shape.terms + shape.proposals) < MOST_ENTRIES, "too many entries");
         Self {
             shape,
+            leaver: None,
+            electable: Numbered::new(),
             members: Numbered::new(),
             facts: Vec::new(),
             moves: Numbered::new(),
@@ -285,7 +323,7 @@ impl Group {
     fn commit_first_entry(&mut self, mut state: State) -> State {
         let is_entry = |message: &Message| matches!(message, Message::Append { count: 1, .. });
         let is_ack = |message: &Message| matches!(message, Message::Matched { .. });
-        for slot in 1..self.shape.founders() {
+        for slot in 1..self.founders() {
             self.deliver(&mut state, slot, is_entry);
             self.take(&mut state, slot, Move::Persist(2));
             self.deliver(&mut state, 0, is_ack);
@@ -330,7 +368,8 @@ impl Model for Group {
         let (rest, _) = self.rests.number(Remaining::of(self.shape));
         let mut state = State { members: [0; MOST_NODES], sent: [nothing; MOST_NODES], rest };
         for slot in self.slots() {
-            let member = Member::new(Slot::new(slot as u8), self.shape.founders());
+            let mut member = Member::new(Slot::new(slot as u8), self.founders());
+            member.leaver = self.leaver;
             state.members[slot] = self.number_member(member);
         }
         if self.shape.reigned {
@@ -390,7 +429,7 @@ impl Model for Group {
         let happens = *self.moves.get(action.happens.into());
         let is_counted = !matches!(happens, Move::Hear(_) | Move::Persist(_) | Move::Nudge);
         if is_counted || is.leads != was.leads || is.commit != was.commit {
-            if is.leads && is.commit > was.commit {
+            if (is.leads || was.leads && was.term == is.term) && is.commit > was.commit {
                 laws::counts_by_its_configuration(&was, &is, &self.facts_of(&next)[self.slots()])?;
             }
             let rest = self.rests.get(state.rest).after(happens, &is)?;
@@ -401,7 +440,12 @@ impl Model for Group {
 
     fn check(&mut self, state: &State) -> Result<(), Broken> {
         let facts = self.facts_of(state);
-        laws::hold(&facts[self.slots()], &self.rests.get(state.rest).past)
+        laws::hold(&facts[self.slots()], &self.rests.get(state.rest).past)?;
+        if self.shape.changes > 0 && self.electable.number(state.members).1 {
+            let members = self.slots().map(|it| self.members.get(state.members[it]).clone());
+            electable::check(members.collect())?;
+        }
+        Ok(())
     }
 
     fn conclude(&mut self) -> Result<(), Broken> {

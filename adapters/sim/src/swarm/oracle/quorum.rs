@@ -89,7 +89,13 @@ impl<H: Hosted> SimulatedGroup<H> {
         let newest = |raft: &Raft| (raft.log().last().term, raft.log().last().index);
         self.up(these).any(|(slot, raft)| {
             let configuration = raft.configuration();
-            let may = configuration.electorate().minus(configuration.witnesses());
+            // A member that leaves may lead until it knows that its removal is committed.
+            let is_leaving = raft.log().configured().at > raft.commit()
+                && !configuration.electorate().contains(slot);
+            let before = raft.log().configurations().rev().nth(1).filter(|_| is_leaving);
+            let before = before.filter(|it| it.at >= raft.config().since);
+            let by = before.map_or(configuration, |it| &it.configuration);
+            let may = by.electorate().minus(by.witnesses());
             // A member can only reach the current owner of a slot if it knows about that owner.
             let reaches = |to: Slot| to == slot || self.owners.reaches(slot.number(), to.number());
             let voters = self
