@@ -9,6 +9,11 @@ use crate::quorum;
 use crate::rules::RulesNumber;
 
 impl<C: Command, H: HashFunction> Charter<C, H> {
+    /// The slots whose nodes wait for the change that is under way. They may have been those of [former](Self::former) members.
+    pub(crate) fn joining(&self) -> Members {
+        self.change.map_or(Members::NONE, |it| it.minus(self.members))
+    }
+
     /// Lets the next epoch have other members. A quorum of them must be members already, so that the group goes on while
     /// the new ones fetch the log (C13).
     fn plan_change(&mut self, members: Members) -> Answer {

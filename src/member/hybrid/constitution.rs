@@ -44,7 +44,7 @@ impl<K: Keys> Constitution<K> {
 
     /// The highest id among the present members and those before them. A listed node above it waits for its change.
     pub(super) fn newest(&self) -> NodeId {
-        let slots = self.charter.members().and(self.charter.former());
+        let slots = self.charter.members().and(self.charter.former()).minus(self.charter.joining());
         slots.iter().filter_map(|it| self.node_at(it)).fold(NodeId::ZERO, |id, it| id.max(it.id))
     }
 

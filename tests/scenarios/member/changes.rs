@@ -43,6 +43,21 @@ fn slots_are_used_again_below_the_limit_of_the_backend() {
     (5..=8).for_each(|id| replace(group, id - 4, id));
 }
 
+/// The council that ends still executes the addition, so its last state has the new node in the seat of a former member.
+#[test]
+fn a_node_that_is_added_right_after_a_removal_takes_part() {
+    let config = Sandbox::<Full>::config(5).with_limits(Limits { members: 5, ..SMALL });
+    let group = &mut started(&config.with_election_timeout(Span::secs(1)), 1);
+    group.hosts.iter_mut().for_each(|it| it.link.latency = Span::millis(10));
+    assert_eq!(stock(group, 1), Outcome::Done(1));
+    group.run(Span::secs(5));
+    group.crash(4);
+    group.add_host(NodeId::new(6), Disk::default()).unwrap();
+    assert_eq!(group.ask(OPERATOR, &remove(5)), Ok(Outcome::Changed));
+    assert!((0..100).any(|_| group.ask(OPERATOR, &add(6)) == Ok(Outcome::Changed)));
+    assert_reaches(group, 5, [1, 0, 0]);
+}
+
 #[test]
 fn a_member_that_was_down_while_all_others_were_replaced_twice_follows_its_new_contacts() {
     let group = &mut founded::<Full>(5, 1);
