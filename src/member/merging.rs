@@ -10,7 +10,7 @@ use super::frames::{Encoding, Fragment};
 use super::journal::Written;
 use super::mode::{Context, Drive, ForMerging, MERGES, Own, Run, capacities};
 use super::records::{Kind, Records};
-use super::requests::{Caller, Reply};
+use super::requests::{Caller, MemberList, Reply};
 use super::{ConfigError, Member, Mode, Output, RecoverError, Status, Stop};
 use crate::bounded::{List, Map, apart};
 use crate::codec::{Codec, Malformed, decode_all};
@@ -388,6 +388,9 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
     fn why_unusable(&self) -> Option<Stop> {
         let copy = self.degraded.as_ref().and_then(Degraded::state);
         self.inner.why_unusable().or(copy.filter(|it| it.has_failed()).map(|_| Stop::StateFailed))
+    }
+    fn member_list(&self, own: &Own) -> Option<MemberList> {
+        self.inner.member_list(own)
     }
     fn held_by(&self) -> HeldBy {
         self.inner.held_by()

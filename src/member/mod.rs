@@ -273,12 +273,11 @@ impl<M: Mode> Member<M> {
 
     /// The members that vote, as far as this one knows.
     pub fn voters(&self) -> impl Iterator<Item = NodeId> {
-        self.mode
-            .replica()
-            .raft()
-            .configuration()
-            .electorate()
-            .iter()
-            .filter_map(|it| self.mode.node_at(it))
+        let raft = self.mode.replica().raft();
+        let mut voters = raft.configuration().electorate();
+        if !raft.is_meant_by(raft.log().configured()) {
+            voters = voters.without(raft.config().me);
+        }
+        voters.iter().filter_map(|it| self.mode.node_at(it))
     }
 }

@@ -4,7 +4,7 @@ use super::encoded::{Command, Encoded};
 use super::frames::{Encoding, Fragment};
 use super::journal::{Journal, Written};
 use super::records::{Kind, Records};
-use super::requests::{Caller, Reply};
+use super::requests::{Caller, MemberList, Reply};
 use super::waiting::Waiting;
 use super::{Config, ConfigError, Keys, Output, RecoverError, State, Status, Stop};
 use crate::codec::Malformed;
@@ -112,6 +112,10 @@ pub(super) trait Drive<S: State, K>: Sized {
     /// Why the member must not go on with its state.
     fn why_unusable(&self) -> Option<Stop> {
         self.replica().state().why_unusable()
+    }
+    /// The members for clients, if these may believe one member and the members are not the founders.
+    fn member_list(&self, _: &Own) -> Option<MemberList> {
+        None
     }
     /// How many requests to submit now. The others wait.
     fn room(&self) -> usize {

@@ -9,12 +9,16 @@ use super::mode::Context;
 use super::tickets::Ticket;
 use super::{Config, Keys, Output, PublicKey};
 use crate::bounded::List;
-use crate::id::{ClientId, Digest, NodeId};
+use crate::id::{ClientId, Digest, Index, NodeId};
 pub(super) use crate::limits::DECREE;
+use crate::limits::MOST;
 use crate::{group, impl_codec};
 
 /// The most bytes of a critical command. The state of a council has all that wait, and must fit into a message.
 pub(super) const CRITICAL: usize = 8 << 10;
+
+/// Asks for the [`MemberList`] beside a ticket. A program with rules 7 ignores it.
+pub(super) const WITH_MEMBERS: &[u8] = &[1];
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Attempt {
@@ -31,6 +35,7 @@ impl Attempt {
 
 #[derive(Clone, Copy)]
 pub(super) enum Ask {
+    /// [`WITH_MEMBERS`] may follow.
     Ticket,
     /// The session's first command follows, if a member has [asked](Reply::Busy) for it.
     Open(Ticket, ClientId),
@@ -53,6 +58,7 @@ impl Ask {
 /// Most mean the same as in [`client::Reply`](crate::client::Reply).
 #[derive(Clone, Copy)]
 pub(super) enum Reply {
+    /// [`MemberList`] may follow.
     Ticket {
         ticket: Ticket,
         is_degraded: bool,
@@ -72,6 +78,13 @@ pub(super) enum Reply {
     Foreign,
     /// A proof follows, and then the verdict that it signs.
     Signed,
+}
+
+/// The members of a group with Raft alone. So a client follows their replacements.
+pub(super) struct MemberList {
+    /// The last entry that the sender has applied.
+    pub(super) as_of: Index,
+    pub(super) nodes: List<NodeId, { MOST.members }>,
 }
 
 /// What has become of a request.
@@ -117,6 +130,7 @@ pub(super) struct SignedDecree<P> {
     pub(super) proof: P,
 }
 
+impl_codec!(struct MemberList { as_of, nodes });
 impl_codec!(struct Attempt { client, number });
 impl_codec!(struct SignedDecree<P> { client, sequence, salt, decree, proof });
 impl_codec!(enum Change { 0 => Add(node, key), 1 => Remove(node) });

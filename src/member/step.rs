@@ -4,7 +4,7 @@ use super::encoded::Command;
 use super::frames::{Fragment, Head};
 use super::journal::Journal;
 use super::mode::{Context, Own, Run};
-use super::requests::{Ask, Caller, Reply, Unfit};
+use super::requests::{Ask, Caller, Reply, Unfit, WITH_MEMBERS};
 use super::tickets::{Admission, Tickets};
 use super::{Input, Member, Mode, Output, Status};
 use crate::bounded::List;
@@ -214,10 +214,13 @@ fn serve(
     let command = List::copy_of(bytes).filter(|it| it.len() <= cx.own.config.longest_command());
     match (ask, admission, command, objection) {
         _ if group != cx.own.fingerprint => cx.reply(from, Reply::Foreign),
-        (Ask::Ticket, ..) => cx.reply(
-            from,
-            Reply::Ticket { ticket: tickets.issue(), is_degraded: mode.is_degraded() },
-        ),
+        (Ask::Ticket, ..) => {
+            let reply = Reply::Ticket { ticket: tickets.issue(), is_degraded: mode.is_degraded() };
+            match mode.member_list(cx.own).filter(|_| bytes == WITH_MEMBERS) {
+                Some(list) => _ = cx.answer(from, encoding!(reply, list)),
+                None => cx.reply(from, reply),
+            }
+        }
         (Ask::Signed, ..) => mode.take_signed(from, bytes, cx),
         (.., None, _) => cx.reply(from, Reply::Rejected),
         (_, Some(Admission::Forgotten), ..) => cx.reply(from, Reply::Unknown),

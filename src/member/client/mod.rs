@@ -172,6 +172,13 @@ struct Own {
     timeout: Span,
 }
 
+impl Own {
+    /// Whether members may lie, so that one of them cannot tell who the others are.
+    fn may_lie(&self) -> bool {
+        self.config.founders.iter().any(|it| it.key.is_some())
+    }
+}
+
 /// One step of a client.
 struct Context<'a, R> {
     now: Now,
@@ -189,7 +196,8 @@ impl<R> Context<'_, R> {
 }
 
 impl<S: State> Client<S> {
-    /// A client that asks the group's [contacts](Config::with_contacts). `random` must be drawn anew for each client.
+    /// A client that asks the group's [contacts](Config::with_contacts). With Raft alone, it learns the present members from
+    /// any member that it reaches. `random` must be drawn anew for each client.
     ///
     /// # Errors
     /// [`ConfigError`].

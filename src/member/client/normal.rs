@@ -4,17 +4,20 @@ use super::{Context, Outcome, Output, Own, Refusal};
 use crate::bounded::List;
 use crate::client::{self, Input, What};
 use crate::codec::{Codec, decode_all};
-use crate::id::{ClientId, Members, NodeId, Slot};
+use crate::id::{ClientId, Index, Members, NodeId, Slot};
 use crate::limits::MOST;
 use crate::machine::Machine;
 use crate::member::ConfigError;
 use crate::member::encoded::CommandBytes;
-use crate::member::requests::{Ask, Attempt, Reply, Unfit, Verdict};
+use crate::member::requests::{Ask, Attempt, MemberList, Reply, Unfit, Verdict, WITH_MEMBERS};
 use crate::member::tickets::Ticket;
 use crate::time::{Instant, Span};
 
 /// A ticket is used for so long after its member's last answer. If the member has forgotten it, an attempt's outcome is unknown.
 const FRESH: Span = Span::secs(1);
+
+/// A ticket is used for at most so long, because the next one comes with the present members.
+const LONGEST_USE: Span = Span::secs(30);
 
 /// The newest attempt.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -39,6 +42,9 @@ pub(super) struct Normal<R> {
     machine: client::Client<(), Verdict<R>>,
     /// The contacts, and the leaders that members have named.
     nodes: List<NodeId, { MOST.members }>,
+    /// How new the last list of the members was, and when a client that is never idle asks for the next one.
+    nodes_as_of: Index,
+    asks_again_at: Instant,
     /// With the place of its member, and until when it is used.
     ticket: Option<(u8, Ticket, Instant)>,
     command: CommandBytes,
@@ -73,6 +79,8 @@ impl<R: Codec> Normal<R> {
         Ok(Self {
             machine: client::Client::new(config).map_err(|_| ConfigError::Nodes)?,
             nodes,
+            nodes_as_of: Index::ZERO,
+            asks_again_at: Instant::ORIGIN,
             ticket: None,
             command: List::new(),
             accepts_unmerged: false,
@@ -163,7 +171,8 @@ impl<R: Codec> Normal<R> {
             (Stage::Sent, What::Command { client, sequence }, Some(it)) => {
                 (Ask::Command(it.1, session(client), sequence), &self.command)
             }
-            _ => (Ask::Ticket, &[]),
+            _ if cx.own.may_lie() => (Ask::Ticket, &[]),
+            _ => (Ask::Ticket, WITH_MEMBERS),
         };
         let frame =
             cx.frame(Attempt { client: cx.own.number, number: sent.number }, ask, &|sink| {
@@ -195,6 +204,10 @@ impl<R: Codec> Normal<R> {
                 Some(sent @ Sent { stage: Stage::Knocking, .. }),
             ) => {
                 self.ticket = Some((place, ticket, cx.now.mono.after(FRESH)));
+                self.asks_again_at = cx.now.mono.after(LONGEST_USE);
+                if let Ok(list) = decode_all(rest) {
+                    self.follow(&list, place, cx);
+                }
                 // The log must not get the command too.
                 if !(is_degraded && self.accepts_unmerged) || self.machine.has_lost_attempt() {
                     return self.send(Sent { stage: Stage::Sent, ..sent }, cx);
@@ -213,7 +226,7 @@ impl<R: Codec> Normal<R> {
                 self.ticket
                     .iter_mut()
                     .filter(|it| it.0 == place)
-                    .for_each(|it| it.2 = cx.now.mono.after(FRESH));
+                    .for_each(|it| it.2 = cx.now.mono.after(FRESH).min(self.asks_again_at));
                 decode_all(rest).map_or(client::Reply::Unknown, client::Reply::Done)
             }
             (Reply::Unknown, _) => {
@@ -280,6 +293,27 @@ impl<R: Codec> Normal<R> {
             self.step(Input::Nodes { count: self.nodes.len().try_into().ok()? }, cx);
         }
         self.place_of(node)
+    }
+
+    /// Takes the members that the one at `by` has listed. New ones get the places of those that have left.
+    fn follow(&mut self, list: &MemberList, by: u8, cx: &mut Context<'_, R>) {
+        if cx.own.may_lie() || list.as_of < self.nodes_as_of {
+            return;
+        }
+        self.nodes_as_of = list.as_of;
+        // The contacts may be newer than the list of a member that is cut off.
+        let contacts = &cx.own.config.contacts;
+        let is_contact = |node| contacts.iter().any(|it| it.id == node);
+        for &node in list.nodes.iter() {
+            if self.place_of(node).is_some() {
+                continue;
+            }
+            let mut others = self.nodes.iter_mut().enumerate().filter(|it| it.0 != usize::from(by));
+            match others.find(|it| !list.nodes.contains(it.1) && !is_contact(*it.1)) {
+                Some((_, former)) => *former = node,
+                None => _ = self.learn(node, by, cx),
+            }
+        }
     }
 
     pub(super) fn settle(&mut self, cx: &mut Context<'_, R>) {

@@ -1,7 +1,7 @@
 //! Carries introductions and answers between the gates of two members: a knock, a challenge, the introduction, and its answer.
 
 use super::links::Token;
-use super::messages::{Answer, Content, Envelope, Message};
+use super::messages::{Answer, Content, Envelope, HasLeft, Message};
 use super::{End, Phase, Raft};
 use crate::bounded::List;
 use crate::id::{EntryId, Index, NodeId, Slot};
@@ -15,7 +15,7 @@ use crate::membership::gate::{
 use crate::membership::roster::MemberId;
 
 /// After how many election timeouts a member that was accepted introduces itself again. So it learns that it was removed.
-const AGAIN: u64 = 8;
+pub(super) const AGAIN: u64 = 8;
 
 impl<S: State> Raft<S> {
     /// A member sends only to a run that has accepted it, and that it durably remembers.
@@ -82,13 +82,12 @@ impl<S: State> Raft<S> {
             return;
         }
         for (&to, &challenge) in core::mem::take(&mut self.challenges).iter() {
-            let Some((_, entry)) = self.book.others().find(|it| it.1.node == to) else { continue };
-            let greeting = Greeting {
-                from: self.book.me,
-                since: self.book.since,
-                to,
-                incarnation: entry.incarnation,
+            let incarnation = match self.book.others().find(|it| it.1.node == to) {
+                Some((_, entry)) => entry.incarnation,
+                None if self.phase == Phase::Running && self.is_stranger(to, cx.own) => None,
+                None => continue,
             };
+            let greeting = Greeting { from: self.book.me, since: self.book.since, to, incarnation };
             let (name, by) = (self.links.issue(cx), self.gate.me.clone());
             let message = Message::Introduction { challenge, name, greeting, by };
             cx.send(to, encoding!(message));
@@ -108,7 +107,11 @@ impl<S: State> Raft<S> {
                 has_applied,
                 standing,
             });
-            cx.send(node, encoding!(message));
+            if refusal == Some(Refusal::Departed) && self.has_applied_removal_of(node) {
+                cx.send(node, encoding!(message, HasLeft::ForGood));
+            } else {
+                cx.send(node, encoding!(message));
+            }
         }
     }
 
@@ -220,6 +223,7 @@ impl<S: State> Raft<S> {
         let by_all = || self.gate.was_answered_by_all(&self.book);
         let may_listen = quarantine.is_over(cx.now.mono, cx.own.config.timeout, by_all);
         self.phase = Phase::Introducing(quarantine);
+        self.gate.outwait(self.founders_patience(cx.own));
         let verdict = self.gate.founding(cx.now.mono, &self.book);
         self.store_gate(cx);
         match verdict {

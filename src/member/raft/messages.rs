@@ -69,6 +69,13 @@ pub(super) struct Answer {
     pub(super) standing: Option<(Progress, List<MemberId, { MOST.members }>)>,
 }
 
+/// Follows an [`Answer`] that refuses a node as departed. A program with rules 7 ignores it.
+#[derive(PartialEq, Eq)]
+pub(super) enum HasLeft {
+    /// The sender has applied the removal.
+    ForGood,
+}
+
 /// What a node that joins needs to become a member.
 pub(super) struct Seat {
     pub(super) identity: u64,
@@ -79,6 +86,7 @@ pub(super) struct Seat {
 
 impl_codec!(struct Envelope { to, identity, stored });
 impl_codec!(struct Answer { to, by, refusal, has_applied, standing });
+impl_codec!(enum HasLeft { 0 => ForGood });
 impl_codec!(struct Seat { identity, slot, since, page });
 impl_codec!(enum Content { 0 => Raft(header), 1 => Merging, 2 => Applicant(node), 3 => Remove(node, roster) });
 impl_codec!(enum Message {

@@ -1,6 +1,7 @@
 //! A member with Raft alone: a replica behind the [gate](crate::membership::gate), which decides who may speak.
 
 mod admission;
+mod contacts;
 mod links;
 mod messages;
 mod recovery;
@@ -14,9 +15,10 @@ use super::frames::{Encoding, Fragment, Fragments};
 use super::journal::Written;
 use super::mode::{Context, Drive, ForMerging, Own, Run};
 use super::records::{Kind, Records};
+use super::requests::MemberList;
 use super::{ConfigError, Mode, NoKeys, RecoverError, State, Status, Stop, log};
 use crate::bounded::{List, Map};
-use crate::codec::{Codec, Malformed};
+use crate::codec::{Codec, Malformed, decode_all};
 use crate::id::{EntryId, Index, NodeId, Slot};
 use crate::limits::{MOST, RAFT_MESSAGE, inline};
 use crate::machine::{Collect, Machine, Refused};
@@ -28,14 +30,16 @@ use crate::replica::{Input, Output, Replica};
 use crate::rules::agreement::{Agreement, HeldBy};
 use crate::time::{Instant, Now};
 use links::{Links, Token};
-use messages::{Content, Message, UPGRADE};
+use messages::{Content, HasLeft, Message, UPGRADE};
 
 /// The [`Mode`] of a group that tolerates crashes. It needs a majority of its members, and believes all of them.
 ///
 /// - **Founding.** A founder with empty files waits until all other founders have accepted it, or the running group has listed it.
 ///   Once the group has had a leader, all but one are enough. So start all founders: a silent one may be the only one that remembers the group.
+///   It also asks its other [contacts](super::Config::with_contacts) for nine election timeouts, and founds nothing if one of them is a member.
 /// - **Joining.** Any other node asks the [contacts](super::Config::with_contacts), gets a slot and the state, and then votes. It waits
-///   while no slot is free. The hosts of all members must be able to reach it.
+///   while no slot is free. The hosts of all members must be able to reach it. If it falls silent for 64 election timeouts before it votes,
+///   and another node finds no slot, the leader removes it.
 /// - **Leaving.** Give [`Input::Remove`](super::Input::Remove) to any member. It repeats the request until it restarts.
 /// - **A lost disk.** Remove the node, and let it join with empty files and a new id.
 ///
@@ -285,13 +289,24 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
                 None => self.challenge(node, cx),
             },
             Message::Knock => self.challenge(node, cx),
-            Message::Challenge(token) => _ = self.challenges.insert(node, token),
+            Message::Challenge(token) => {
+                self.note_seated(node, cx);
+                let _ = self.challenges.insert(node, token);
+            }
             Message::Introduction { challenge, name, greeting, by }
                 if greeting.from == id && is_current(&by, challenge) =>
             {
                 self.hear_introduction(run, name, (greeting, &by), cx);
             }
-            Message::Answer(it) if is_current(&it.by, it.to) => self.hear_answer(run, &it, cx),
+            Message::Answer(it) if is_current(&it.by, it.to) => {
+                // One member that has applied the removal is enough. Most of those that this one knows may have left too.
+                let has_left = decode_all(bytes) == Ok(HasLeft::ForGood);
+                if has_left && self.gate.is_of_group(&it.by) && !self.gate.asks() {
+                    self.end(End::Left, cx);
+                } else {
+                    self.hear_answer(run, &it, cx);
+                }
+            }
             Message::Apply => self.tell_leader(Content::Applicant(node), cx),
             Message::Join { challenge, name } => self.hear_join(id, challenge, name, cx),
             Message::Introduction { .. } | Message::Answer(_) | Message::Seated(..) => {}
@@ -328,6 +343,9 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
                 contacts.for_each(|it| cx.send(it.id, encoding!(Message::Apply)));
             }
             Phase::Introducing(quarantine) => {
+                if repeats && self.gate.asks() {
+                    self.knock_at_strangers(cx);
+                }
                 self.gate.follow(now, &self.replica, &self.book);
                 self.obey_gate(cx);
                 self.await_admission(quarantine, cx);
@@ -347,6 +365,9 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
             }
             if repeats {
                 self.repeat_removals(cx);
+                if self.replica.raft().leader().is_none() {
+                    self.knock_at_strangers(cx);
+                }
             }
             if self.record_at <= now {
                 self.record_at = now.after(gate::RECORD);
@@ -400,6 +421,15 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
 
     fn node_at(&self, slot: Slot) -> Option<NodeId> {
         self.book.entry(slot).map(|it| it.node)
+    }
+
+    fn member_list(&self, own: &Own) -> Option<MemberList> {
+        let staying = || self.book.page.members.values().filter(|it| !it.leaves);
+        let has_joined = |node| own.config.founders.iter().all(|it| it.id != node);
+        staying().any(|it| has_joined(it.node)).then(|| MemberList {
+            as_of: self.book.page.as_of,
+            nodes: List::first_of(staying().map(|it| it.node)),
+        })
     }
 
     fn held_by(&self) -> HeldBy {

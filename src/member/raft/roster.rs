@@ -19,6 +19,10 @@ use crate::membership::Address;
 use crate::membership::gate::{ABSENT, Book, Kept, Quarantine, Refusal, belonging};
 use crate::membership::roster::{MemberId, Unfit};
 use crate::replica::Input;
+use crate::time::Span;
+
+/// After so many election timeouts without an answer, a newcomer that does not vote yet gives way to another one.
+const LONG_SILENCE: u64 = 64;
 
 impl<S: State> Raft<S> {
     /// Whether this member leads, and has applied every change of the roster that it or an earlier leader was asked for.
@@ -28,9 +32,28 @@ impl<S: State> Raft<S> {
 
     /// If the replica refuses the change, the node that wants it asks again.
     fn change_roster(&mut self, input: Input<'_, Command>, cx: &mut Context<'_>) {
-        if self.may_change_roster() && self.feed(input, cx).is_ok() {
-            self.last_change = self.replica.raft().log().last();
+        let is_admission = matches!(input, Input::Admit { .. });
+        match self.may_change_roster().then(|| self.feed(input, cx)) {
+            Some(Ok(())) => self.last_change = self.replica.raft().log().last(),
+            Some(Err(Refused::Unfit(Unfit::NoSeat))) if is_admission => {
+                if let Some(life) = self.dead_newcomer(cx.own.config.timeout.times(LONG_SILENCE)) {
+                    self.change_roster(Input::Dismiss(life), cx);
+                }
+            }
+            _ => {}
         }
+    }
+
+    /// A node that has died before it became a voter. It learns of no removal, so no slot is given again while it is a member. The leader
+    /// removes it when another node finds no slot.
+    ///
+    /// **Rejected design:** *giving slots again without its knowledge.* Its log may have a promotion that was never committed. It would then
+    /// count the votes of new owners as those of the former ones.
+    fn dead_newcomer(&self, silence: Span) -> Option<MemberId> {
+        let sight = self.replica.raft().sight(Some(silence))?;
+        let slots = sight.configuration.learners().shared(sight.silent);
+        let mut members = slots.iter().filter_map(|it| self.replica.roster().member(it));
+        members.find(|it| !it.leaves).map(|it| it.life)
     }
 
     fn enter(&mut self, life: MemberId, founder: Option<Slot>, cx: &mut Context<'_>) {

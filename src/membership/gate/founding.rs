@@ -44,6 +44,9 @@ pub(super) struct Poll {
     pub(super) is_in_roster: bool,
     pub(super) accepted: List<NodeId, PEERS>,
     refused: Option<Objection>,
+    /// For how long the founder waits for members that are no founders, and whether it has heard of one.
+    patience: Span,
+    knows_newcomer: bool,
 }
 
 impl Gate {
@@ -66,7 +69,8 @@ impl Gate {
             _ if self.is_strict => asks.excludes_other_disks(others, self.me.is_founded),
             _ => asks.accepted.len() >= others || (is_majority && waited >= PATIENCE),
         };
-        if !may {
+        let would_found = !self.me.is_founded && !asks.is_in_roster;
+        if !may || (would_found && (asks.knows_newcomer || waited < asks.patience)) {
             return Verdict::Asks { waited };
         }
         self.asks = None;
@@ -74,6 +78,24 @@ impl Gate {
             self.remember_taking_part();
         }
         Verdict::TakesPart
+    }
+
+    /// Lets a founder that still asks found the group only after this time. Members that have joined may need so long to reach it.
+    pub const fn outwait(&mut self, patience: Span) {
+        if let Some(asks) = &mut self.asks {
+            asks.patience = patience;
+        }
+    }
+
+    /// A node has joined the group, so the group exists. This founder then takes part only if a member accepts it. If it is the only
+    /// founder, it has lost the disk with which it founded the group.
+    pub fn note_newcomer<A>(&mut self, book: &Book<A>) {
+        if let Some(asks) = &mut self.asks {
+            asks.knows_newcomer = true;
+        }
+        if book.others().next().is_none() {
+            self.refuse_to_found(Objection::KnownAs(Incarnation::default()));
+        }
     }
 
     /// A founder that the roster lacks, with the disk that this node has met. The leader enters it, so that all members know that disk.

@@ -11,6 +11,7 @@ mod leases;
 mod merging;
 mod outcomes;
 mod raft;
+mod replacements;
 mod settings;
 mod shared_memory;
 mod shop;
