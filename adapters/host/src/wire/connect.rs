@@ -35,6 +35,14 @@ fn lookup_backoff(failing: Span) -> Span {
     failing.divided(8).min(Span::secs(2))
 }
 
+/// Within this time every node that knows this address tries it again, however long it has failed. The only founder of a group waits so long,
+/// because nodes that have joined it may run.
+pub(crate) fn longest_pause(address: &str) -> Span {
+    let long = Span::secs(3_600);
+    let is_name = address.parse::<SocketAddr>().is_err();
+    backoff(long).plus(STAGGER).plus(if is_name { lookup_backoff(long) } else { Span::ZERO })
+}
+
 /// How long a step may take after so many timeouts with these nodes: twice the usual time in every second round, four times in every
 /// fourth, and so on. So no distance is too long, and most attempts on a dead node stay short.
 pub(crate) fn patience(usual: Span, timeouts: usize, nodes: usize) -> Span {

@@ -237,7 +237,8 @@ impl<S: Service> ClusterNode<S> {
     fn admit(&mut self, io: &mut Io) {
         let Some(admission) = &mut self.admission else { return self.nodes.accepted_by.clear() };
         self.nodes.accepted_by.iter().for_each(|it| admission.accepted_by(*it));
-        if self.nodes.seeks_rivals() {
+        self.nodes.alone_until.take_if(|at| *at <= io.now.mono);
+        if self.nodes.seeks_rivals() || self.nodes.alone_until.is_some() {
             return;
         }
         let is_joining = self.driver.view.nodes().is_empty();
@@ -340,6 +341,7 @@ impl<S: Service> Node for ClusterNode<S> {
 
     fn deadline(&self) -> Option<Instant> {
         match &self.admission {
+            Some(_) if self.nodes.alone_until.is_some() => self.nodes.alone_until,
             Some(_) if self.nodes.seeks_rivals() => None,
             Some(_) if self.driver.view.nodes().is_empty() => self.silent_until,
             Some(it) => it.deadline().filter(|_| it.needs().next().is_none()).or(self.silent_until),

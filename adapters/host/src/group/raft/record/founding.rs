@@ -2,6 +2,7 @@
 
 use super::GroupRecord;
 use crate::wire::address_book::Book;
+use crate::wire::connect::longest_pause;
 use crate::wire::introduction::Refusal;
 use crate::wire::protocol::Welcome;
 use quorate::__private::gate::{Objection, Verdict};
@@ -37,6 +38,8 @@ impl GroupRecord {
 
     /// Whether a founder may take part in its group now.
     pub(super) fn founding(&mut self, now: Instant, book: &Book) -> Founding {
+        let own = book.members.entry(book.members.slot).filter(|_| book.others().next().is_none());
+        self.gate.outwait(own.map_or(Span::ZERO, |it| longest_pause(&it.address)));
         match self.decide(|gate| gate.founding(now, &book.members)) {
             Verdict::TakesPart => Founding::TakesPart,
             Verdict::Refused(_) => Founding::Refused(self.objection.clone().unwrap_or_default()),

@@ -20,6 +20,7 @@ use crate::group::cluster::wire::NODES;
 use crate::server::Io;
 use crate::server::dialer::Failure;
 use crate::server::io::ConnectionId;
+use crate::wire::connect::longest_pause;
 use crate::wire::frame::{self, Kind};
 use quorate::id::{Incarnation, NodeId};
 
@@ -95,6 +96,8 @@ impl Nodes {
             {
                 let listed = view.addresses(hello.from).into_iter().next();
                 self.search(io, vec![listed.unwrap_or(description.address)]);
+            } else if matches!(claim, Some(Claim::Member { mark: Some(_), .. })) {
+                self.put_founding_off(io, view, hello.from, &description.address);
             }
             return Err(unlisted);
         };
@@ -131,6 +134,19 @@ impl Nodes {
             _ => {}
         }
         if is_listed { Ok(()) } else { Err(unlisted) }
+    }
+
+    /// A cluster lists this node with another data folder. It may be a foreign one, so the only founder goes on once that has fallen silent.
+    fn put_founding_off(&mut self, io: &mut Io, view: &View, by: NodeId, address: &str) {
+        let Some(until) = &mut self.alone_until else { return };
+        *until = io.now.mono.after(longest_pause(&view.description().address).times(4));
+        if self.known_to.insert(by) {
+            let me = self.me;
+            io.warn(format!(
+                "this node founds no cluster, because node {by} at {address} knows another data folder of node {me}; if that is lost, \
+                 start this node with --join {address}, and run: quorate node replace {me}"
+            ));
+        }
     }
 
     /// Takes the membership in the answer of another node, if this node may. Returns the answer if the handshake goes on.

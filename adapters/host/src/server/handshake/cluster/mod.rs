@@ -28,12 +28,14 @@ use crate::server::dialer::{Attempt, Failure, Greeting, LinkId, Verdict};
 use crate::server::io::ConnectionId;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::shared_log::Task;
+use crate::wire::connect::longest_pause;
 use crate::wire::frame::{self, Kind};
 use crate::wire::introduction::FirstFrame;
 use crate::wire::protocol::Welcome;
 use frames::{Card, FOLLOWS, Said};
 use links::Link;
 use quorate::id::{GroupId, NodeId};
+use quorate::time::Instant;
 
 /// What a node that wants to join says of one without a membership.
 const TAKES_NONE: &str = "it takes no new node until it is part of a cluster with rules 6, which `quorate status --group 0` shows";
@@ -76,6 +78,10 @@ pub(in crate::server) struct Nodes {
     pub(in crate::server) accepted_by: SortedSet<NodeId>,
     /// The addresses at which a cluster that has begun anew looks for another one. Empty once it has found none at any of them.
     rivals: Vec<String>,
+    /// Until when the only founder of a cluster, with an empty data folder, waits for nodes that have joined it before.
+    pub(in crate::server) alone_until: Option<Instant>,
+    /// The nodes that have made it wait longer.
+    known_to: SortedSet<NodeId>,
     /// Why the node must end.
     pub(in crate::server) end: Option<Stopped>,
 }
@@ -88,7 +94,12 @@ impl Nodes {
         known: Known,
         life: Life,
     ) -> Self {
+        let would_found =
+            !known.takes_part && config.join.is_empty() && view.membership().is_none();
+        let pause = longest_pause(&view.description().address);
         let mut it = Self {
+            alone_until: (would_found && view.others().is_empty())
+                .then(|| io.now.mono.after(pause)),
             me: view.me,
             life,
             founders: view.stored.founders.clone(),
@@ -108,6 +119,7 @@ impl Nodes {
             behind: SortedSet::new(),
             accepted_by: SortedSet::new(),
             rivals: Vec::new(),
+            known_to: SortedSet::new(),
             end: None,
         };
         it.follow(io, view);
