@@ -285,7 +285,10 @@ impl Roster {
         why: Miss,
     ) {
         let Some(Link { ends, is_reported, .. }) = self.links.get_mut(&id) else { return };
-        record.end_asking(ends.to);
+        // The node may run, and a name server may have cached its absence.
+        if !matches!(why, Miss::Failed(Failure::Unresolved(_))) {
+            record.end_asking(ends.to);
+        }
         match why {
             Miss::Lost(error) => record.link_lost(io.now.mono, ends, &error),
             Miss::Failed(failure) => match failure.lasting().filter(|_| !*is_reported) {

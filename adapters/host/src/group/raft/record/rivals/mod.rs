@@ -2,7 +2,7 @@
 //!
 //! A member of a group that began anew asks the other nodes of its configuration file how their groups stand, unless a majority of
 //! the nodes in the file are members of its own. A node that is the only member takes part once all have answered or were silent for
-//! [`PATIENCE`]. A node is not silent while the first look-up of its name, or the first connection to it, is under way.
+//! [`PATIENCE`]. A node is not silent until its name was found and the first connection to it has ended, or [`LONGEST`] has passed.
 //! A node listens before it asks, so of two that reach each other the later one hears of the earlier one. A node ends
 //! for good in these cases:
 //!
