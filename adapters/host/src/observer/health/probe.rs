@@ -14,6 +14,10 @@ const FRESH: Span = Span::secs(1);
 /// The name of the file.
 const NAME: &str = "probe";
 
+/// The result in a folder that was deleted. The node must end then, because its open files still take writes.
+pub(crate) const GONE: &str = "the data folder was deleted while the node ran, so the node can store nothing; treat it as a node that \
+    has lost its disk";
+
 /// The result of a probe: why the disk took no write, if it did not.
 pub(crate) type Probed = Result<(), String>;
 
@@ -97,7 +101,8 @@ pub(crate) fn probe(disk: &impl Disk) -> Probed {
     };
     write().map_err(|error| match error {
         Error::Full { .. } => "No space left on device".to_owned(),
-        Error::Missing { .. } => ErrorKind::NotFound.to_string(),
+        Error::Missing { .. } => GONE.to_owned(),
+        Error::Io { source, .. } if source.kind() == ErrorKind::NotFound => GONE.to_owned(),
         Error::Io { source, .. } => source.to_string(),
     })
 }
@@ -114,7 +119,7 @@ mod tests {
         assert_eq!(probe(&disk), Ok(()));
         assert_eq!(disk.list().unwrap(), [""; 0]);
         drop(folder);
-        assert!(probe(&disk).is_err());
+        assert_eq!(probe(&disk), Err(GONE.to_owned()));
     }
 
     #[test]
