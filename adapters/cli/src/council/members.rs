@@ -22,6 +22,9 @@ pub(super) const ONE: Duration = Duration::from_secs(2);
 /// The pause before the next question.
 pub(super) const PAUSE: Duration = Duration::from_millis(250);
 
+const LACKS_FOUNDER: &str = "the file lacks a founder of the group, or gives it another id; keep the [[member]] of each founder, also of one \
+    that is lost, and give a new node other ports";
+
 /// The configuration with the council as it is now, from what the nodes say. After a change of the members, all nodes start
 /// again at nearly the same time, so this waits.
 pub(crate) fn present(config: &Config, asker: &Asker, within: Duration) -> Result<Config, Failure> {
@@ -54,7 +57,7 @@ pub(super) fn ask_all(config: &Config, asker: &Asker) -> Result<Config, Failure>
     let ask = move |address: String| {
         let answer = own.answer(&address, group, ONE, diagnostics::GENERATION).ok()??;
         let present = Present::read(&answer)?;
-        Some(Said { address, present, suits: present.generation == 0 || suits(&answer, &file) })
+        Some(Said { address, present, suits: suits(&answer, &file) })
     };
     // Then the other nodes are too few to be believed.
     let most = members.len().saturating_sub(quorum::liars(config.council.members.len()));
@@ -64,6 +67,10 @@ pub(super) fn ask_all(config: &Config, asker: &Asker) -> Result<Config, Failure>
         answers.last().is_some_and(|last| alike(last) >= most)
     };
     let answers = until_enough(members.iter().map(|it| it.address.clone()), ask, do_most_agree);
+    let misfits = answers.iter().filter(|it| it.present.generation == 0 && !it.suits).count();
+    if misfits > quorum::liars(config.council.members.len()) {
+        return Err(Failure::Usage(LACKS_FOUNDER.to_owned()));
+    }
     let suitable = Vec::from_iter(answers.iter().filter(|it| it.suits).map(|it| it.present));
     let by_file = present_council(config, &suitable).map(|council| {
         let mut present = config.clone();

@@ -248,7 +248,7 @@ impl AdminRequest {
     fn has_left(&self, refusal: &str) -> bool {
         let Ask::Leave { node } = self.ask else { return false };
         let is_unknown = refusal == Unfit::NotHere.to_string() || refusal == no_node(node);
-        self.is_leaving || self.has_lost_answer && is_unknown
+        (self.is_leaving || self.has_lost_answer) && is_unknown
     }
 
     fn end(&mut self, outcome: Result<ReplyBody<(), ()>, Failure>) {

@@ -111,7 +111,7 @@ fn a_refusal_ends_the_request_and_so_do_nodes_that_all_serve_other_groups() {
 
 #[test]
 fn leaving_is_done_when_the_node_has_left_or_is_no_longer_known() {
-    let gone = || Ok(ReplyBody::Rejected("the node is no member".to_owned()));
+    let gone = || Ok(ReplyBody::Rejected(Unfit::NotHere.to_string()));
     for last in [Ok(ReplyBody::Left), gone()] {
         let mut request = leave(&nodes(&["a", "b"]), NodeId::new(1), LONG);
         request.hear(Ok(ReplyBody::Leaving));
@@ -189,6 +189,15 @@ fn a_transfer_is_begun_once_and_finds_a_leader_with_an_older_program() {
         request.hear(old(2, "leader"));
         assert_eq!(outcome(&mut request, LONG).is_ok(), is_done);
     }
+}
+
+#[test]
+fn a_removal_that_the_next_leader_refuses_is_not_reported_as_done() {
+    let refusal = "without node 1 there are too few nodes".to_owned();
+    let mut request = leave(&nodes(&["a", "b"]), NodeId::new(1), LONG);
+    request.hear(Ok(ReplyBody::Leaving));
+    request.hear(Ok(ReplyBody::Rejected(refusal.clone())));
+    assert_eq!(outcome(&mut request, LONG), Err(Failure::Refused(refusal)));
 }
 
 #[test]

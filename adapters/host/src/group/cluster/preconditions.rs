@@ -63,7 +63,7 @@ impl<S: Service> Driver<S> {
         match nodes.nodes.get(&node) {
             None => ReplyBody::Rejected(no_node(node)),
             Some(it) if it.leaves => ReplyBody::Leaving,
-            // A client that was told that the node leaves takes any later refusal for the end. So two such requests must not overlap.
+            // A client of version 0.1.2 that was told that the node leaves takes any later refusal for the end. So two such requests must not overlap.
             Some(_) if self.is_dismissing(node) => {
                 ReplyBody::Busy("the nodes are changing; try again later".to_owned())
             }
