@@ -104,3 +104,15 @@ fn a_node_is_alive_while_busy_clients_have_all_connections_of_its_http_port() {
         assert_eq!(asked.join().unwrap().unwrap().code, 200);
     }
 }
+
+/// Its open files would still take writes, which no restart finds.
+#[test]
+fn a_node_ends_when_it_finds_its_data_folder_deleted() {
+    let mut group = four_with_rules_1(Kind::Raft);
+    let http = with_http(&mut group, 2, KEEP);
+    await_ready(http, 200, "ok");
+    await_some("an empty folder", || fs::remove_dir_all(group.folder(2)).ok());
+    await_some("a closed port", || get(http, "/readyz").is_none().then_some(()));
+    assert_ne!(group.await_end(2), Some(0));
+    assert!(group.log(2).contains("the data folder was deleted"), "{}", group.log(2));
+}

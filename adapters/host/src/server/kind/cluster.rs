@@ -17,7 +17,7 @@ use crate::logging::{Level, Line};
 use crate::server::connections::Peer;
 use crate::server::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
 use crate::server::disks::{Durable, Shared};
-use crate::server::handshake::cluster::{Nodes, hello_in};
+use crate::server::handshake::cluster::{Nodes, Solitude, hello_in};
 use crate::server::io::{Bytes, ConnectionId, Lane};
 use crate::server::{Io, Output};
 use crate::service::Service;
@@ -237,8 +237,10 @@ impl<S: Service> ClusterNode<S> {
     fn admit(&mut self, io: &mut Io) {
         let Some(admission) = &mut self.admission else { return self.nodes.accepted_by.clear() };
         self.nodes.accepted_by.iter().for_each(|it| admission.accepted_by(*it));
-        self.nodes.alone_until.take_if(|at| *at <= io.now.mono);
-        if self.nodes.seeks_rivals() || self.nodes.alone_until.is_some() {
+        if matches!(self.nodes.solitude, Solitude::Waits(until) if until <= io.now.mono) {
+            self.nodes.solitude = Solitude::Over;
+        }
+        if self.nodes.seeks_rivals() || self.nodes.solitude != Solitude::Over {
             return;
         }
         let is_joining = self.driver.view.nodes().is_empty();
@@ -340,8 +342,12 @@ impl<S: Service> Node for ClusterNode<S> {
     }
 
     fn deadline(&self) -> Option<Instant> {
+        match self.nodes.solitude {
+            Solitude::Waits(until) => return Some(until),
+            Solitude::IsKnown => return None,
+            Solitude::Over => {}
+        }
         match &self.admission {
-            Some(_) if self.nodes.alone_until.is_some() => self.nodes.alone_until,
             Some(_) if self.nodes.seeks_rivals() => None,
             Some(_) if self.driver.view.nodes().is_empty() => self.silent_until,
             Some(it) => it.deadline().filter(|_| it.needs().next().is_none()).or(self.silent_until),

@@ -346,3 +346,19 @@ fn an_intact_founder_does_not_end_because_another_is_erased() {
     goes_on(&mut world, &[1, 3]);
     assert_eq!(end, None, "and a restart has helped");
 }
+
+#[test]
+fn the_only_founder_of_a_cluster_that_has_grown_founds_no_second_one() {
+    let mut world = World::running(quorate_kit::Kind::Cluster.founders(1));
+    world.pass(5_000);
+    (2..=3).for_each(|id| world.join(id));
+    world.pass(10_000);
+    world.kill(1);
+    world.pass(60_000);
+    world.start_on(1, Computer::new(9));
+    world.pass(5_000);
+    world.kill_each([2, 3]);
+    world.pass(60_000);
+    assert!(world.logs().contains("this node founds no cluster"), "{}", world.logs());
+    assert!(world.leader_in(quorate::id::GroupId::ZERO).is_none());
+}

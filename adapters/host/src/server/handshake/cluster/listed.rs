@@ -9,6 +9,7 @@
 //! | has an empty data folder, and applies | asks the directory to admit it |
 
 use super::Nodes;
+use super::Solitude;
 use super::frames::{Card, Claim, FOLLOWS, Listing, Said};
 use crate::group::Stopped;
 use crate::group::cluster::HAS_MOVED;
@@ -20,7 +21,6 @@ use crate::group::cluster::wire::NODES;
 use crate::server::Io;
 use crate::server::dialer::Failure;
 use crate::server::io::ConnectionId;
-use crate::wire::connect::longest_pause;
 use crate::wire::frame::{self, Kind};
 use quorate::id::{Incarnation, NodeId};
 
@@ -97,7 +97,7 @@ impl Nodes {
                 let listed = view.addresses(hello.from).into_iter().next();
                 self.search(io, vec![listed.unwrap_or(description.address)]);
             } else if matches!(claim, Some(Claim::Member { mark: Some(_), .. })) {
-                self.put_founding_off(io, view, hello.from, &description.address);
+                self.refuse_to_found(io, hello.from, &description.address);
             }
             return Err(unlisted);
         };
@@ -136,15 +136,14 @@ impl Nodes {
         if is_listed { Ok(()) } else { Err(unlisted) }
     }
 
-    /// A cluster lists this node with another data folder. It may be a foreign one, so the only founder goes on once that has fallen silent.
-    fn put_founding_off(&mut self, io: &mut Io, view: &View, by: NodeId, address: &str) {
-        let Some(until) = &mut self.alone_until else { return };
-        *until = io.now.mono.after(longest_pause(&view.description().address).times(4));
-        if self.known_to.insert(by) {
+    /// A cluster lists this node with another data folder. The only founder then founds none in this run, also if that cluster falls silent.
+    fn refuse_to_found(&mut self, io: &mut Io, by: NodeId, address: &str) {
+        if let Solitude::Waits(_) = self.solitude {
+            self.solitude = Solitude::IsKnown;
             let me = self.me;
             io.warn(format!(
                 "this node founds no cluster, because node {by} at {address} knows another data folder of node {me}; if that is lost, \
-                 start this node with --join {address}, and run: quorate node replace {me}"
+                 start this node with --join {address}, and run `quorate node replace {me}`; otherwise stop that cluster, and restart this node"
             ));
         }
     }

@@ -47,6 +47,16 @@ enum Meeting {
     Dialed(Attempt),
 }
 
+/// The only founder of a cluster, with an empty data folder, first waits for nodes that have joined it before.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::server) enum Solitude {
+    Waits(Instant),
+    /// One of them has connected.
+    IsKnown,
+    /// None has, or this is another kind of start.
+    Over,
+}
+
 /// What a node remembers of the others, and its links to them.
 pub(in crate::server) struct Nodes {
     me: NodeId,
@@ -78,10 +88,7 @@ pub(in crate::server) struct Nodes {
     pub(in crate::server) accepted_by: SortedSet<NodeId>,
     /// The addresses at which a cluster that has begun anew looks for another one. Empty once it has found none at any of them.
     rivals: Vec<String>,
-    /// Until when the only founder of a cluster, with an empty data folder, waits for nodes that have joined it before.
-    pub(in crate::server) alone_until: Option<Instant>,
-    /// The nodes that have made it wait longer.
-    known_to: SortedSet<NodeId>,
+    pub(in crate::server) solitude: Solitude,
     /// Why the node must end.
     pub(in crate::server) end: Option<Stopped>,
 }
@@ -98,8 +105,11 @@ impl Nodes {
             !known.takes_part && config.join.is_empty() && view.membership().is_none();
         let pause = longest_pause(&view.description().address);
         let mut it = Self {
-            alone_until: (would_found && view.others().is_empty())
-                .then(|| io.now.mono.after(pause)),
+            solitude: if would_found && view.others().is_empty() {
+                Solitude::Waits(io.now.mono.after(pause))
+            } else {
+                Solitude::Over
+            },
             me: view.me,
             life,
             founders: view.stored.founders.clone(),
@@ -119,7 +129,6 @@ impl Nodes {
             behind: SortedSet::new(),
             accepted_by: SortedSet::new(),
             rivals: Vec::new(),
-            known_to: SortedSet::new(),
             end: None,
         };
         it.follow(io, view);
