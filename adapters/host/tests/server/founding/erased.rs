@@ -352,7 +352,7 @@ fn the_only_founder_of_a_cluster_that_has_grown_founds_no_second_one() {
     let mut world = World::running(quorate_kit::Kind::Cluster.founders(1));
     world.pass(5_000);
     (2..=3).for_each(|id| world.join(id));
-    world.pass(10_000);
+    world.serve(10_000);
     world.kill(1);
     world.pass(60_000);
     world.start_on(1, Computer::new(9));
