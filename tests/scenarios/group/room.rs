@@ -190,18 +190,22 @@ fn a_member_that_has_missed_a_compaction_catches_up_in_an_idle_group() {
             world.run(10);
         }
     };
+    // Its snapshots are still on their way to the disk when the others have certified theirs, and a restart loses them.
+    world.store_delay[LATE] = 60_000;
     world.is_ordering = false;
     submit(&mut world, 70);
     world.order_what_waits();
+    for _ in 0..2 {
+        world.run(1_000);
+        world.critical(ANN, 1);
+    }
     world.run(1_000);
-    assert!(world.charter.opening().is_checkpoint);
-    // It loses its snapshot, while the others certify theirs.
-    world.is_up[LATE] = false;
-    world.critical(ANN, 1);
-    world.run(1_000);
-    world.is_up[LATE] = true;
+    world.store_delay[LATE] = 0;
+    world.flights.retain(|it| !matches!(it.3, Packet::Stored(_)));
     world.restart(LATE, Size::default());
     world.run(1_000);
+    let start = |at: usize| world.groups[at].replica().raft().log().start().index.number();
+    assert!(start(LATE) == 0 && start(0) >= 140);
     let epoch = world.charter.opening().epoch;
     submit(&mut world, 35);
     world.run(5_000);

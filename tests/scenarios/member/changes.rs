@@ -54,6 +54,7 @@ fn a_node_that_is_added_right_after_a_removal_takes_part() {
     group.crash(4);
     group.add_host(NodeId::new(6), Disk::default()).unwrap();
     assert_eq!(group.ask(OPERATOR, &remove(5)), Ok(Outcome::Changed));
+    group.client_link.latency = Span::millis(10);
     assert!((0..100).any(|_| group.ask(OPERATOR, &add(6)) == Ok(Outcome::Changed)));
     assert_reaches(group, 5, [1, 0, 0]);
 }
