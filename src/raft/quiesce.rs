@@ -95,7 +95,7 @@ impl Raft {
         is_late && (term, matched) == (self.term, self.log.last().index)
     }
 
-    /// Whether this input is the pre-vote of a member that does not know that its removal is committed. All members of a quiesced group do.
+    /// Whether this input is the pre-vote of a member that does not know that its removal is committed. A quiesced group needs no election.
     pub(super) fn is_canvass_of_former_member(&self, input: &Input) -> bool {
         let Input::Message { from, message: Message::PreVote { last, .. } } = *input else {
             return false;

@@ -166,7 +166,7 @@ impl<S: State> Raft<S> {
     }
 
     /// Stores what is committed, because the member cannot compact its log: no snapshot fits, or the state is unusable. Each election
-    /// takes room in the log, and a group with a full log elects nobody. With this record, the next start applies the log without a leader:
+    /// takes room in the log, and no member can campaign with a full log. With this record, a restarted member applies its log without a leader:
     ///
     /// - A program that can go on compacts the log.
     /// - Any other one stops before it votes. So a host that restarts it in a loop causes no elections.

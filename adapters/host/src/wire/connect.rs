@@ -35,8 +35,8 @@ fn lookup_backoff(failing: Span) -> Span {
     failing.divided(8).min(Span::secs(2))
 }
 
-/// Within this time every node that knows this address tries it again, however long it has failed. The only founder of a group waits so long,
-/// because nodes that have joined it may run.
+/// Within this time every node that knows this address tries it again, unless its last attempt still hangs. The only founder of a group waits
+/// so long, because nodes that have joined it may run.
 pub(crate) fn longest_pause(address: &str) -> Span {
     let long = Span::secs(3_600);
     let is_name = address.parse::<SocketAddr>().is_err();
