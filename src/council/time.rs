@@ -67,8 +67,8 @@ const fn status_of(word: Word) -> Status {
 
 impl<S: StateMachine> Council<S> {
     /// The same member, whose timestamps depend on no wall clock: no step of those clocks ends a lease early or stops the group. A state with a
-    /// [rules number](StateMachine::rules_number) gets that with rules 8. For any other, call this for all members, once none has version 0.1.2
-    /// of this library or an earlier one.
+    /// [rules number](StateMachine::rules_number) gets that with rules 8. For any other, and for a group that begins with lower rules, call this for all members,
+    /// once none has version 0.1.2 of this library or an earlier one.
     ///
     /// ```
     /// # use quorate::{council::{Config, Council}, lease::Table, pbft::ConfigError};
@@ -92,6 +92,12 @@ impl<S: StateMachine> Council<S> {
     fn is_steady(&self) -> bool {
         !S::IGNORES_TIME
             && (self.time.is_chosen || self.machine.rules_number() >= Some(RulesNumber::EIGHTH))
+    }
+
+    /// A group of this version goes from rules 1 to rules 8 at once. So any number between them shows that a member has had an older program.
+    fn has_rules_of_older_programs(&self) -> bool {
+        let older = RulesNumber::SECOND..RulesNumber::EIGHTH;
+        self.machine.rules_number().is_some_and(|it| older.contains(&it))
     }
 
     /// Whether the steady clock must follow the log, because the rule applies or may come to.
@@ -146,6 +152,7 @@ impl<S: StateMachine> Council<S> {
             clock: self.is_steady().then(|| Stamp::at(steady.read(now))),
             next: self.executed.next(),
             pipelined: self.at.stamp.after(steady.slack()),
+            is_beside_wall_clocks: S::MEASURES_TIME && self.has_rules_of_older_programs(),
         })
     }
 

@@ -6,7 +6,7 @@
 //! - This member asks such members in their own form, and takes their answers as words. Those hold for 10 s, whatever the logs.
 //! - It answers their questions, and tells them while its time is behind its wall clock.
 //! - Below rules 7, or if the host passes no questions on, nobody could answer. This member then believes its wall clock at its start, as
-//!   those programs do.
+//!   those programs do, unless it is one [with a steady clock](Group::with_steady_clock).
 
 use super::outbox::GroupOutbox;
 use super::{Command, Group, HashFunction, Output};
@@ -62,8 +62,8 @@ crate::impl_codec!(enum Reason { 0 => Notice, 1 => Question, 2 => Answer(asked) 
 pub(super) struct Older {
     /// Whether the host passes questions on.
     may_ask: bool,
-    /// Whether the host has said that no member has such a program.
-    are_absent: bool,
+    /// Whether the host has said that this member never believes its wall clock.
+    is_steady: bool,
     /// Whether the member knows the rules of its charter.
     knows_rules: bool,
     /// How far the time was behind the wall clock before this start. `None` once the start is over.
@@ -75,7 +75,7 @@ pub(super) struct Older {
 impl Older {
     pub(super) const AT_START: Self = Self {
         may_ask: false,
-        are_absent: false,
+        is_steady: false,
         knows_rules: false,
         held_back: Some(Span::ZERO),
         notice_in: None,
@@ -96,7 +96,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     /// The same member, which believes no wall clock under any rules. Without this, a group gets that with rules 8, and one silent founder can
-    /// keep it from those. Call this for all members, if none has version 0.1.2 of this library or an earlier one.
+    /// keep it from those. Call this for all members of a group that this version of the library has begun.
     ///
     /// ```
     /// # use quorate::{group::{ConfigError, Group, HashFunction}, lease::Custody, replica::Replica};
@@ -106,7 +106,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// ```
     #[must_use]
     pub const fn with_steady_clock(mut self) -> Self {
-        self.older.are_absent = true;
+        self.older.is_steady = true;
         self
     }
 
@@ -139,7 +139,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     fn may_have_older_programs(&self) -> bool {
-        self.decided.rules() < RulesNumber::EIGHTH && !self.older.are_absent
+        self.decided.rules() < RulesNumber::EIGHTH
     }
 
     fn older_word(&self, now: Now, reason: Reason) -> Option<HeldBack> {
@@ -201,7 +201,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let Older { may_ask, knows_rules, .. } = self.older;
         let first_with_answers = if may_ask { RulesNumber::SEVENTH } else { RulesNumber::EIGHTH };
         let is_alone = self.decided.rules() < first_with_answers
-            && self.may_have_older_programs()
+            && !self.older.is_steady
             && (knows_rules || !may_ask);
         // A charter that is older than the log may have lower rules than the group.
         let is_current = self.replica.raft().log().last().term.epoch() <= self.opening().epoch;

@@ -42,6 +42,9 @@ pub(crate) struct Reach {
     /// The highest stamp of any later position. A position before it may still clamp the clock, though not below this. Without this limit a
     /// primary could pipeline a grant that is dated back, and a successor that ends the lease.
     pub(crate) pipelined: Stamp,
+    /// Whether other members may go by their wall clocks. Nothing clamps those, so a stamp must obey rule 1 too. Otherwise this member and a
+    /// lying primary could vouch for a grant that is dated back.
+    pub(crate) is_beside_wall_clocks: bool,
 }
 
 impl Reach {
@@ -131,7 +134,8 @@ impl Pbft {
         let most = self.config.max_offset;
         let is_recent = self.ignores_time || now.since(stamp) <= most.plus(self.timeout());
         if let Some(reach) = self.steady_reach() {
-            return (reach.allows(index, stamp) && is_recent) || is_vouched_for();
+            let is_timely = instance.is_timely || !reach.is_beside_wall_clocks;
+            return (reach.allows(index, stamp) && is_recent && is_timely) || is_vouched_for();
         }
         let is_in_reach = self.reach.is_none_or(|it| it.allows(index, stamp));
         let is_near = stamp.since(now) <= most && is_recent && is_in_reach;

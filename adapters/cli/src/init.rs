@@ -133,9 +133,6 @@ fn certificate_of(node: &dyn std::fmt::Display, options: &Options) -> String {
     format!("keys/node-{node}{}.pem", if options.cluster { ".group-0" } else { "" })
 }
 
-/// All founders have this program, because older ones refuse the key.
-const STEADY_CLOCK: &str = "steady_clock = true\n";
-
 /// The tables in which the files of the nodes differ.
 fn own_tables(Place { id, address, .. }: &Place, options: &Options) -> String {
     let listen = address.listen();
@@ -144,9 +141,6 @@ fn own_tables(Place { id, address, .. }: &Place, options: &Options) -> String {
         text += &format!("advertise = \"{address}\"\n");
     }
     text += &format!("data = \"data/{id}\"\n");
-    if options.tolerates == Tolerates::Byzantine {
-        text += STEADY_CLOCK;
-    }
     if !options.no_tls {
         text += &format!("\n[tls]\nidentity = \"{}\"\n", certificate_of(id, options));
     }

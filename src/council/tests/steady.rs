@@ -108,6 +108,22 @@ fn a_backdated_grant_with_a_pipelined_successor_ends_no_lease() {
     assert!(!is_granted(&net, &bob), "two clients hold the lease");
 }
 
+// Member 3 has replaced a member of a group that an older version has founded. Nothing clamps the wall clocks of the other two.
+#[test]
+fn a_steady_member_beside_wall_clocks_vouches_for_no_backdated_grant() {
+    let mut net = Net::new(MS);
+    ALL.into_iter().for_each(|at| net.start_with_rules_7(at));
+    net.members[3] = net.members[3].clone().with_steady_clock();
+    ask(&mut net, &read(9, 1));
+    net.loses = |from, _, _| from == 0;
+    net.pass(10 * SECOND);
+    let backdated = Stamp::at_millis(true_time(&net).millis() - 1_100);
+    let ann = acquire(1, 1, LEASE);
+    net.dictate(2, backdated, std::slice::from_ref(&ann));
+    net.pass(100 * MS);
+    assert!(!is_granted(&net, &ann));
+}
+
 /// The view after the primary has served a client for 3 s, beside a lease. It lets timestamps rise by so much every 100 ms.
 fn view_after_timestamps_rise_by(rise: Span) -> u64 {
     let mut net = group(0);

@@ -89,7 +89,7 @@ impl Gate {
 
     /// A node has joined the group, so the group exists. This founder then takes part only if a member accepts it. If it is the only
     /// founder, it has lost the disk with which it founded the group.
-    pub fn note_newcomer<A>(&mut self, book: &Book<A>) {
+    pub(crate) fn note_newcomer<A>(&mut self, book: &Book<A>) {
         if let Some(asks) = &mut self.asks {
             asks.knows_newcomer = true;
         }

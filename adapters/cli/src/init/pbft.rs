@@ -2,7 +2,7 @@
 
 use super::created::Created;
 use super::places::Place;
-use super::{CLIENT, Options, STEADY_CLOCK, certificate_of, word};
+use super::{CLIENT, Options, certificate_of, word};
 use crate::verdict::Failure;
 use std::path::Path;
 
@@ -24,11 +24,7 @@ pub(super) fn shared_tables(
 }
 
 pub(super) fn own_table(Place { id, address, .. }: &Place) -> String {
-    format!(
-        "[node]\nslot = {}\nlisten = \"{}\"\ndata = \"data/{id}\"\n{STEADY_CLOCK}",
-        id - 1,
-        address.listen()
-    )
+    format!("[node]\nslot = {}\nlisten = \"{}\"\ndata = \"data/{id}\"\n", id - 1, address.listen())
 }
 
 /// The subcommand that starts a member.

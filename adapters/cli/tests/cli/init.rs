@@ -22,8 +22,6 @@ fn init(folder: &Folder, count: usize, options: &str) -> String {
     for node in 1..=count {
         let said = folder.run(&format!("check --config node{node}.toml")).done();
         assert!(!said.contains("no effect") && !said.contains("not checked"), "{said}");
-        let signs = options.contains("byzantine") || options.contains("pbft");
-        assert_eq!(folder.read(&format!("node{node}.toml")).contains("steady_clock = true"), signs);
     }
     out
 }

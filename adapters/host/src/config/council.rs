@@ -1,8 +1,6 @@
 //! The configuration file of a member of a Byzantine group.
 
-use super::{
-    Wrong, address, check_address, read_address, read_file, refused, source, values, wrong,
-};
+use super::{Wrong, address, check_address, read_address, read_file, refused, values, wrong};
 use crate::signing::{PublicKey, Roll, RollError};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::text::tidy;
@@ -83,8 +81,6 @@ pub(super) struct Node {
     pub(super) slot: Spanned<u8>,
     pub(super) listen: String,
     pub(super) data: Spanned<PathBuf>,
-    #[serde(default)]
-    pub(super) steady_clock: bool,
 }
 
 #[derive(Deserialize)]
@@ -160,11 +156,6 @@ impl Config {
             let error = wrong.located("", &text);
             ConfigError(format!("line {}: {}", error.line.unwrap_or(1), error.what))
         })
-    }
-
-    /// Whether the last file that this process has read for the member's data folder has `steady_clock`. This type has no room for it.
-    pub(crate) fn has_steady_clock(&self) -> bool {
-        source::is_steady_council(self)
     }
 
     /// Checks everything that does not depend on a file.
@@ -298,7 +289,7 @@ fn read(text: &str, folder: &Path) -> Result<Config, Wrong> {
 
 /// Checks the tables, which come from a file or from code.
 pub(super) fn of_tables(file: &File, folder: &Path) -> Result<Config, Wrong> {
-    let Node { slot, listen, data, steady_clock } = &file.node;
+    let Node { slot, listen, data } = &file.node;
     let timeout = Span::millis(file.group.request_timeout_ms);
     let member = |it: &Spanned<MemberTable>| {
         let MemberTable { slot, address, key } = it.get_ref();
@@ -325,10 +316,7 @@ pub(super) fn of_tables(file: &File, folder: &Path) -> Result<Config, Wrong> {
         depth: file.group.depth,
         window: file.group.window,
     };
-    let Err((part, what)) = config.check_parts() else {
-        source::remember_council(&config, *steady_clock);
-        return Ok(config);
-    };
+    let Err((part, what)) = config.check_parts() else { return Ok(config) };
     let table = match part {
         Part::Node => None,
         Part::Member(place) => file.member.get(place).map(Spanned::span),
@@ -389,24 +377,6 @@ mod tests {
             assert_ne!(text, good, "{from}");
             assert_eq!(parse(&text), expected, "{text}");
         }
-    }
-
-    #[test]
-    fn the_last_file_of_a_data_folder_says_whether_it_has_the_steady_clock() {
-        let read = |text: &str| Config::parse(text, Path::new("/etc/steady")).unwrap();
-        assert!(
-            read(&good().replace("[group]", "steady_clock = true\n[group]")).has_steady_clock()
-        );
-        assert!(!read(&good()).has_steady_clock());
-    }
-
-    #[test]
-    fn a_program_that_moves_the_data_folder_keeps_the_steady_clock() {
-        // No other test has this address.
-        let text = good().replace("[group]", "steady_clock = true\n[group]").replace(":0", ":7777");
-        let mut config = Config::parse(&text, Path::new("/etc/moved")).unwrap();
-        config.data = PathBuf::from("/var/lib/moved");
-        assert!(config.has_steady_clock());
     }
 
     #[test]

@@ -53,8 +53,6 @@ pub(super) struct NodeTable {
     pub(super) data: Spanned<PathBuf>,
     #[serde(default)]
     pub(super) needs_all_founders: bool,
-    #[serde(default)]
-    pub(super) steady_clock: bool,
 }
 
 #[derive(Clone, Debug, Deserialize)]

@@ -40,10 +40,7 @@ impl ServerConfig {
     /// [`ConfigError`], which names the file and the line.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         if is_of_council(path) {
-            let config = council::Config::load(path)?;
-            let settings =
-                Settings { steady_clock: config.has_steady_clock(), ..Settings::default() };
-            return Ok(Self::Council(config, settings));
+            return council::Config::load(path).map(|it| Self::Council(it, Settings::default()));
         }
         Self::of_node(path).map_err(|error| ConfigError(error.to_string()))
     }

@@ -54,9 +54,6 @@ pub struct Settings {
     /// Whether a founder of a Raft group waits for all other founders, not only for a majority: `needs_all_founders`. Then a founder that
     /// starts late and one that has lost its disk cannot found a second group. Set it on all founders.
     pub needs_all_founders: bool,
-    /// Whether a hybrid or PBFT group believes no wall clock from its first command on: `steady_clock`. Without this it does so once it has
-    /// raised its [rules](Self::rules), which one silent founder prevents. Set it on all members, if none has version 0.1.2 or an earlier one.
-    pub steady_clock: bool,
 }
 
 /// Reads all of a node's configuration file.
@@ -86,7 +83,6 @@ impl Settings {
             unused: config::unused_in(text, folder).map_err(located)?,
             read_lease_drift_ppm: config::read_lease_in(text).map_err(located)?,
             needs_all_founders: Source::new(file, text, folder).needs_all_founders(),
-            steady_clock: Source::new(file, text, folder).has_steady_clock(),
             ..Self::default()
         };
         if let Some(millis) = config::divergence_in(text).map_err(located)? {

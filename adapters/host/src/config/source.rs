@@ -4,9 +4,7 @@
 //! remembers the last text that it has read for each data folder, and the start of a node looks there.
 
 use super::settings::Settings;
-use super::{
-    Config, Error, File, NodeConfig, Wrong, council, divergence_in, identity_in, parse_file,
-};
+use super::{Config, Error, File, NodeConfig, Wrong, divergence_in, identity_in, parse_file};
 use quorate::group::degraded;
 use quorate::time::Span;
 use std::path::{Path, PathBuf};
@@ -14,23 +12,6 @@ use std::sync::{Mutex, PoisonError};
 
 /// The newest text is the last.
 static READ: Mutex<Vec<(NodeConfig, Source)>> = Mutex::new(Vec::new());
-
-/// The same for the members of councils, of whose texts only `steady_clock` is needed.
-static COUNCILS: Mutex<Vec<(council::Config, bool)>> = Mutex::new(Vec::new());
-
-pub(super) fn remember_council(member: &council::Config, has_steady_clock: bool) {
-    let mut read = COUNCILS.lock().unwrap_or_else(PoisonError::into_inner);
-    read.retain(|it| it.0.data != member.data);
-    read.push((member.clone(), has_steady_clock));
-}
-
-/// Finds the text as [`Source::of`] does.
-pub(super) fn is_steady_council(member: &council::Config) -> bool {
-    let read = COUNCILS.lock().unwrap_or_else(PoisonError::into_inner);
-    let by_address =
-        || read.iter().rfind(|it| (it.0.me, &it.0.listen) == (member.me, &member.listen));
-    read.iter().find(|it| it.0.data == member.data).or_else(by_address).is_some_and(|it| it.1)
-}
 
 /// A file, for what only a node that starts reads of it: clients use it too, and lack the node's certificate.
 #[derive(Clone, Debug)]
@@ -72,12 +53,8 @@ impl Source {
         self.tables().is_some_and(|it| it.node.get_ref().needs_all_founders)
     }
 
-    pub(crate) fn has_steady_clock(&self) -> bool {
-        self.tables().is_some_and(|it| it.node.get_ref().steady_clock)
-    }
-
-    /// These settings, and the file's `[tls]`, `needs_all_founders`, `steady_clock`, `max_command_bytes`, `max_divergence_duration_ms` and
-    /// `read_lease_drift_ppm` where they have the default.
+    /// These settings, and the file's `[tls]`, `needs_all_founders`, `max_command_bytes`, `max_divergence_duration_ms` and `read_lease_drift_ppm`
+    /// where they have the default.
     pub(crate) fn complete(&self, mut settings: Settings) -> Result<Settings, Error> {
         let Self { name, text, folder } = self;
         if text.is_empty() {
@@ -85,7 +62,6 @@ impl Source {
         }
         let located = |wrong: Wrong| wrong.located(name, text);
         settings.needs_all_founders |= self.needs_all_founders();
-        settings.steady_clock |= self.has_steady_clock();
         if settings.identity.is_none() {
             settings.identity = identity_in(text, folder).map_err(located)?;
         }

@@ -195,7 +195,7 @@ fn divergence(file: &File) -> (&'static str, bool) {
 }
 
 /// The keys outside of `[consensus_group]` that only a group with lying members uses, and whether the file has each.
-fn for_liars(file: &File) -> [(&'static str, bool); 6] {
+fn for_liars(file: &File) -> [(&'static str, bool); 5] {
     let members = || file.member.iter().map(Spanned::get_ref);
     [
         ("[[client]]", !file.client.is_empty()),
@@ -203,7 +203,6 @@ fn for_liars(file: &File) -> [(&'static str, bool); 6] {
         ("council_listen", file.node.get_ref().council_listen.is_some()),
         ("key", members().any(|it| it.key.is_some())),
         ("removed", members().any(|it| it.removed)),
-        ("steady_clock", file.node.get_ref().steady_clock),
     ]
 }
 

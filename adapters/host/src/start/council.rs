@@ -2,9 +2,9 @@
 
 use crate::config::council::{Config, ConfigError};
 use crate::config::settings::Settings;
-use crate::disk::Disk;
 use crate::disk::log::{self, Log, Options};
 use crate::disk::snapshot::Snapshots;
+use crate::disk::{self, Disk};
 use crate::group::council::Beginning;
 use crate::group::council::member::{Member, SIZES, Seen};
 use crate::group::council::wire::recall;
@@ -16,9 +16,9 @@ use crate::signing::{
     state_digest,
 };
 use crate::storage::council::{Entry, LoggedStates, OpenError, Proof, Store, Stored};
-use crate::storage::evidence;
 use crate::storage::platform::{Os, Platform, read_file};
 use crate::storage::records::{Outbox, SEEN};
+use crate::storage::{evidence, steady_file};
 use quorate::__private::council::{CouncilMember, ReplayError};
 use quorate::council::{self, Council};
 use quorate::hlc;
@@ -27,6 +27,7 @@ use quorate::pbft::{Checkpoint, Write};
 use quorate::quorum;
 use std::fmt;
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 /// The length of a log segment. Short, because the log often begins again.
@@ -50,21 +51,14 @@ pub fn open_with<S: Service>(
     state: S,
 ) -> Result<(Member<S>, Store), OpenError> {
     let records = Outbox::Folder(config.data.clone());
-    open_after(
-        &Os,
-        config,
-        Beginning::alone(config, settings),
-        (settings.accept_copy, records),
-        settings.keys.clone(),
-        state,
-    )
+    open_after(&Os, config, None, (settings.accept_copy, records), settings.keys.clone(), state)
 }
 
-/// Like [`open`], on any platform, for a council that may continue another one.
+/// Like [`open`], on any platform, for a council that may continue another one. A group with PBFT alone has no `beginning`.
 pub(crate) fn open_after<S: Service, P: Platform>(
     platform: &P,
     config: &Config,
-    beginning: Beginning,
+    beginning: Option<Beginning>,
     (accept_copy, records): (bool, Outbox),
     keys: Option<Keys>,
     state: S,
@@ -80,12 +74,12 @@ pub(crate) fn open_after<S: Service, P: Platform>(
     platform.check_signatures();
     let keys =
         keys.map_or_else(|| platform.keys(&data.join("key")), Ok).map_err(OpenError::Keys)?;
+    let beginning = beginning.map_or_else(|| alone(platform, data), Ok).map_err(unusable)?;
     let folder = match beginning.generation {
         0 => data.clone(),
         generation => data.join(generation.to_string()),
     };
-    let disk =
-        |name| platform.open(&folder.join(name)).map_err(|it| OpenError::Folder(it.to_string()));
+    let disk = |name| platform.open(&folder.join(name)).map_err(unusable);
     let disks = (disk("log")?, disk("states")?);
     let options =
         Options { segment_bytes: platform.segment_bytes(SEGMENT), salt: platform.random() };
@@ -93,6 +87,17 @@ pub(crate) fn open_after<S: Service, P: Platform>(
     let convicted = evidence::accused(platform, data, &member.verifier());
     let member = member.with_convicted(convicted).with_seen(seen(platform, config));
     Ok((member.with_records(records), Store { _lock: lock, ..store }))
+}
+
+fn unusable(error: disk::Error) -> OpenError {
+    OpenError::Folder(error.to_string())
+}
+
+/// The beginning of a group with PBFT alone.
+fn alone(platform: &impl Platform, data: &Path) -> Result<Beginning, disk::Error> {
+    let is_new = !platform.has(&data.join("log"))?;
+    let has_steady_clock = steady_file::open(platform, data, is_new)?;
+    Ok(Beginning { has_steady_clock, ..Beginning::default() })
 }
 
 /// The messages that the member has kept of the others. It goes on without those that cannot be read.
@@ -118,10 +123,15 @@ pub fn open_on<S: Service, D: Disk>(
     states: D,
     state: S,
 ) -> Result<(Member<S>, Store<D>), OpenError> {
-    open_with_segments(config, keys, (log, states), SEGMENT, state)
+    let is_new = log.list().map_err(unusable)?.is_empty();
+    let has_steady_clock = steady_file::open_on(&states, is_new).map_err(unusable)?;
+    let beginning = Beginning { has_steady_clock, ..Beginning::default() };
+    let options = Options { segment_bytes: SEGMENT, salt: config.salt() };
+    recover(config, beginning, keys, (log, states), options, state)
 }
 
-/// Like [`open_on`], with log segments of this length. A simulator would spend most of its time filling long ones with zeros.
+/// Like [`open_on`], for a member that an older program has begun, with log segments of this length. A simulator would spend most of its time
+/// filling long ones with zeros.
 #[doc(hidden)]
 pub fn open_with_segments<S: Service, D: Disk>(
     config: &Config,
@@ -131,7 +141,7 @@ pub fn open_with_segments<S: Service, D: Disk>(
     state: S,
 ) -> Result<(Member<S>, Store<D>), OpenError> {
     let options = Options { segment_bytes, salt: config.salt() };
-    recover(config, Beginning::alone(config, &Settings::default()), keys, disks, options, state)
+    recover(config, Beginning::default(), keys, disks, options, state)
 }
 
 fn recover<S: Service, D: Disk>(

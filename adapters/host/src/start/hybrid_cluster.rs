@@ -30,6 +30,7 @@ use crate::storage::hybrid_replica::{self, Stored};
 use crate::storage::platform::Platform;
 use crate::storage::records::Outbox;
 use crate::storage::shared_log::{SharedLog, options};
+use crate::storage::steady_file;
 use crate::storage::store::{self, OpenError};
 use crate::wire::protocol::LogWrite;
 use quorate::__private::merging::paced;
@@ -72,6 +73,8 @@ pub(crate) struct Own {
     pub(crate) rng: Rng,
     pub(crate) clock: CouncilClock,
     pub(crate) wall_clock: ClockWatch,
+    /// Whether the folder has [the file `steady`](steady_file).
+    has_steady_clock: bool,
     /// The first states of the restored groups that have not started.
     restored: SortedMap<GroupId, First>,
 }
@@ -126,6 +129,8 @@ pub(crate) fn open<P: Platform>(
     {
         return Err(StartError::Council(council_store::OpenError::NotMine(NotMine)));
     }
+    let is_new = !platform.has(&node.data.join("log")).map_err(unusable)?;
+    let has_steady_clock = steady_file::open(platform, &council.data, is_new).map_err(unusable)?;
     let disk = platform.open(&node.data.join("log")).map_err(unusable)?;
     let of_folder = |it| StartError::Node(OpenError::Folder(it));
     folder.expect_log(&disk).map_err(of_folder)?;
@@ -156,6 +161,7 @@ pub(crate) fn open<P: Platform>(
         rng: Rng::new(platform.random()),
         clock: CouncilClock::new(),
         wall_clock,
+        has_steady_clock,
         restored: restored::read(platform, &config.directory)?,
     };
     Ok(Opened {
@@ -282,7 +288,7 @@ fn group<S: Service<Command: Codec>>(
         .try_for_each(|(write, entries)| replica.replay(write, entries))
         .map_err(damaged)?;
     let group = Group::quiescing(replica.with_reserve()).map_err(StartError::Group)?;
-    let group = own.wall_clock.start(now, stored.held_back, group);
+    let group = own.wall_clock.start(now, stored.held_back, group, own.has_steady_clock);
     Ok(newest
         .filter(|it| Some(it.0) != base)
         .into_iter()
@@ -305,13 +311,8 @@ fn council<S: Service>(
     let is_directory = seat.config.node.group.id == DIRECTORY.number();
     let paths = if is_directory { Paths::Never } else { Paths::WithNode };
     let keys = (own.keys.clone(), Arc::clone(&own.roots), paths);
-    let member = recover_from(
-        &config,
-        seat.generation.beginning(own.wall_clock.is_steady()),
-        keys,
-        read,
-        rules,
-    )?;
+    let member =
+        recover_from(&config, seat.generation.beginning(own.has_steady_clock), keys, read, rules)?;
     let seen = stored.seen.iter().filter_map(|(_, it)| postcard::from_bytes(it).ok());
     Ok(member
         .with_seen(seen.collect())

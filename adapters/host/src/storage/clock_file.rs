@@ -145,8 +145,6 @@ impl HeldBack {
 pub(crate) struct ClockWatch {
     present: Option<(Boot, Reading)>,
     is_stored: bool,
-    /// As [`Settings::steady_clock`](crate::config::settings::Settings::steady_clock).
-    is_steady: bool,
 }
 
 impl ClockWatch {
@@ -166,15 +164,7 @@ impl ClockWatch {
             Some(old) if is_step(old.change_to(new)) => (old.followed_by(new), false),
             Some(old) => (Reading { boot: boot.id, ..old }, old.boot == boot.id),
         };
-        Self { present: Some((boot, reading)), is_stored, is_steady: false }
-    }
-
-    pub(crate) const fn with_steady_clock(self, is_steady: bool) -> Self {
-        Self { is_steady, ..self }
-    }
-
-    pub(crate) const fn is_steady(&self) -> bool {
-        self.is_steady
+        Self { present: Some((boot, reading)), is_stored }
     }
 
     /// The sum of the steps until now, in microseconds.
@@ -194,12 +184,14 @@ impl ClockWatch {
         now: Now,
         stored: HeldBack,
         group: Group<S, H>,
+        has_steady_clock: bool,
     ) -> Group<S, H> {
-        if self.is_steady {
+        let group = group.asking_for_time();
+        if has_steady_clock {
             return group.with_steady_clock();
         }
         let last = group.replica().clock().last();
-        group.with_time_held_back(now, self.held_back(now, stored, last)).asking_for_time()
+        group.with_time_held_back(now, self.held_back(now, stored, last))
     }
 
     /// How far such a member must hold the time back. Its log ends with the timestamp `last`.

@@ -21,6 +21,7 @@ pub(crate) mod shape_file;
 #[doc(hidden)]
 pub mod shared_log;
 pub(crate) mod small_value;
+pub(crate) mod steady_file;
 #[doc(hidden)]
 pub mod store;
 pub mod unmerged;

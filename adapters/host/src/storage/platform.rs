@@ -74,6 +74,12 @@ pub trait Platform: Clone + Send + Sync + 'static {
         usual
     }
 
+    /// Whether a new folder lacks the file `steady`, so that a simulator reaches the code for upgraded groups.
+    #[doc(hidden)]
+    fn begins_folders_as_older_programs(&self) -> bool {
+        false
+    }
+
     /// Called before a member starts that signs. The operating system warns if signatures are slow.
     #[doc(hidden)]
     fn check_signatures(&self) {}

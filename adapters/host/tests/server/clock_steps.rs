@@ -34,15 +34,22 @@ pub(crate) fn start_all(world: &mut World, booted_at: u64, computers: &[Computer
 
 /// A group that has granted the lease 7 for an hour. Its clocks can be set back by a minute.
 fn with_lease(kind: Kind) -> World {
-    with_lease_under(kind, Policy::default())
+    with_lease_under(kind, Policy::default(), Computer::new)
 }
 
-fn with_lease_under(kind: Kind, rules: Policy) -> World {
+/// A computer whose data folder an older release has begun.
+fn upgraded(id: u64) -> Computer {
+    let computer = Computer::new(id);
+    computer.state().is_upgraded = true;
+    computer
+}
+
+fn with_lease_under(kind: Kind, rules: Policy, computer: fn(u64) -> Computer) -> World {
     let mut world = World::new(kind);
     world.rules = rules;
     world.set_forward = MINUTE;
     let count = world.plan.founders;
-    start_all(&mut world, 0, &Vec::from_iter((1..=count).map(Computer::new)));
+    start_all(&mut world, 0, &Vec::from_iter((1..=count).map(computer)));
     world.pass(3_000);
     if kind == Cluster {
         world.create(1, 1);
@@ -129,7 +136,7 @@ fn a_step_back_before_an_outage_does_not_hide_a_step_forward_in_it() {
 #[test]
 fn hybrid_nodes_with_low_rules_remember_a_step_whichever_write_of_their_next_start_fails() {
     for file in ["/clock", "/held-back/"] {
-        let mut world = with_lease_under(Hybrid, Policy::Keep);
+        let mut world = with_lease_under(Hybrid, Policy::Keep, upgraded);
         let computers = crash_all(&mut world);
         world.set_forward += TWO_HOURS;
         start_all(&mut world, 0, &computers);
@@ -187,9 +194,8 @@ fn a_rebooted_node_that_leads_at_once_lets_a_lease_last_what_it_had_left() {
 }
 
 /// Three of four founders, so the group cannot raise its rules.
-fn without_a_founder(kind: Kind, has_steady_clock: bool) -> World {
+fn without_a_founder(kind: Kind) -> World {
     let mut world = World::new(kind);
-    world.adjust(move |_, config| config.settings().steady_clock = has_steady_clock);
     start_all(&mut world, 0, &[1, 2, 3].map(Computer::new));
     world.pass(10_000);
     world
@@ -210,27 +216,33 @@ fn council_grants(world: &mut World, holder: &str) -> bool {
 }
 
 #[test]
-fn a_new_council_with_steady_clock_needs_no_raise_to_ignore_a_step() {
-    for has_steady_clock in [false, true] {
-        let mut world = without_a_founder(Council, has_steady_clock);
+fn a_new_council_needs_no_raise_to_ignore_a_step() {
+    for restarts in [false, true] {
+        let mut world = without_a_founder(Council);
         assert!(council_grants(&mut world, "ann"));
+        if restarts {
+            let computers = crash_all(&mut world);
+            start_all(&mut world, 0, &computers);
+        }
         world.set_forward += TWO_HOURS;
         world.pass(30_000);
-        assert_eq!(council_grants(&mut world, "bob"), !has_steady_clock);
+        assert!(!council_grants(&mut world, "bob"), "{restarts}");
+        world.jump(61 * MINUTE);
+        assert!(council_grants(&mut world, "bob"), "{restarts}");
     }
 }
 
 #[test]
-fn a_new_hybrid_group_with_steady_clock_needs_no_raise_to_ignore_a_step_at_a_boot() {
-    for has_steady_clock in [false, true] {
-        let mut world = without_a_founder(Hybrid, has_steady_clock);
-        let client = world.client(world.leader());
-        client.put(&open_and(GROUP, 7, custody::Command::Lease(acquire(7))).concat());
-        assert!(is_held(&mut world));
-        let computers = crash_all(&mut world);
-        world.set_forward += TWO_HOURS;
-        let booted_at = world.millis();
-        start_all(&mut world, booted_at, &computers);
-        assert_eq!(is_held(&mut world), has_steady_clock);
-    }
+fn a_new_hybrid_group_needs_no_raise_to_ignore_a_step_at_a_boot() {
+    let mut world = without_a_founder(Hybrid);
+    let client = world.client(world.leader());
+    client.put(&open_and(GROUP, 7, custody::Command::Lease(acquire(7))).concat());
+    assert!(is_held(&mut world));
+    let computers = crash_all(&mut world);
+    world.set_forward += TWO_HOURS;
+    let booted_at = world.millis();
+    start_all(&mut world, booted_at, &computers);
+    assert!(is_held(&mut world));
+    world.jump(61 * MINUTE);
+    assert!(!is_held(&mut world));
 }

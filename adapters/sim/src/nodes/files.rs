@@ -31,7 +31,6 @@ pub(super) type Opener =
 pub(super) struct Flags<'a> {
     pub(super) merges: bool,
     pub(super) rules: Policy,
-    pub(super) has_steady_clock: bool,
     pub(super) join: &'a [String],
     /// The liar of the run, and whether this node is the one that lies. In a single group the liar overhears all members.
     pub(super) liar: Option<&'a Liar>,
@@ -191,7 +190,6 @@ impl File {
     /// The configuration of the node, with these settings and its flags.
     pub(super) fn with(&self, mut settings: Settings, flags: Flags<'_>) -> ServerConfig {
         settings.rules = flags.rules;
-        settings.steady_clock = flags.has_steady_clock;
         match self.clone() {
             Self::Raft(it) => ServerConfig::Raft(it, settings),
             Self::Hybrid(it) => ServerConfig::Hybrid(it, settings),

@@ -50,6 +50,8 @@ pub(super) struct Computer {
     pub(super) node: u64,
     pub(super) slots: Option<usize>,
     pub(super) has_low_limit: bool,
+    /// Whether its folders are like those that an older release has begun.
+    pub(super) is_upgraded: bool,
     /// The incarnation that a new data folder gets.
     pub(super) incarnation: u64,
     /// The number of the machine's boot, and its wall clock less its uptime.
@@ -117,6 +119,10 @@ impl Platform for Computer {
 
     fn connections(&self) -> usize {
         FILES
+    }
+
+    fn begins_folders_as_older_programs(&self) -> bool {
+        self.is_upgraded
     }
 
     fn segment_bytes(&self, _: u64) -> u64 {

@@ -97,12 +97,18 @@ impl Deployment {
             node: node.id,
             slots: self.settings.slots,
             has_low_limit: self.has_low_limit(),
+            is_upgraded: self.is_upgraded(),
             incarnation: wall,
             boot: (node.booted_at, Wall::from_micros(wall.saturating_sub(uptime))),
             rng,
             names: Arc::clone(&self.names),
             databases: self.databases.as_ref().map(|it| it.0.in_group(node.group)),
         }
+    }
+
+    /// Runs with right wall clocks cover the groups that older releases have founded, which rely on those clocks below rules 8.
+    fn is_upgraded(&self) -> bool {
+        !self.settings.conditions.families.has(Family::WallClocks)
     }
 
     /// Recovers a node from its data folder.
@@ -118,10 +124,7 @@ impl Deployment {
         self.programs.start(at);
         let rules = if self.keeper == Some(at) { Policy::Keep } else { self.rules };
         let (merges, liar) = (self.settings.merges, self.liar.as_ref());
-        // Runs with right wall clocks cover the files of older releases, which lack the key.
-        let has_steady_clock = self.settings.conditions.families.has(Family::WallClocks);
-        let flags =
-            Flags { merges, rules, has_steady_clock, join: &node.join, liar, lies: node.lies };
+        let flags = Flags { merges, rules, join: &node.join, liar, lies: node.lies };
         let opened = (self.opener)(&node.file, &computer, now, flags)?;
         if let Some(config) = node.file.of_raft() {
             let of = Identity { group: config.group.id, node: node.id };

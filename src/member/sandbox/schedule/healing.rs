@@ -188,7 +188,8 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         let is_stuck = |it: &Member<M>| {
             it.rules_number() < RulesNumber::EIGHTH && it.mode.replica().is_too_large()
         };
-        if self.correct().flatten().any(is_stuck) {
+        let has_lost_member = self.operator.members.iter().any(|it| !self.is_correct_member(*it));
+        if has_lost_member && self.correct().flatten().any(is_stuck) {
             self.group.config = self.group.config.clone().with_upgrades(Policy::Force);
             for at in 0..self.group.hosts.len() {
                 if self.is_correct_member(self.group.node_at(at)) {

@@ -27,6 +27,8 @@ pub struct State {
     handles: Arc<()>,
     pub connections: usize,
     pub counts_sleep: bool,
+    /// Whether its folders are like those that an older release has begun.
+    pub is_upgraded: bool,
     /// The number of this boot, and the wall clock less the uptime.
     pub boot: Option<(u64, Wall)>,
     /// Changes the limits of a replica.
@@ -64,6 +66,7 @@ impl Computer {
             handles: Arc::default(),
             connections: usize::MAX,
             counts_sleep: true,
+            is_upgraded: false,
             boot: None,
             limits: |it| it,
             names: BTreeMap::new(),
@@ -202,6 +205,10 @@ impl Platform for Computer {
 
     fn counts_sleep(&self) -> bool {
         self.state().counts_sleep
+    }
+
+    fn begins_folders_as_older_programs(&self) -> bool {
+        self.state().is_upgraded
     }
 
     fn boot(&self) -> Option<(u64, Wall)> {

@@ -119,9 +119,6 @@ impl Nodes {
             _ => format!("id = {id}"),
         };
         let mut text = format!("[node]\n{name}\nlisten = \"{listen}\"\ndata = \"data/{id}\"\n");
-        if !matches!(kind, Kind::Raft | Kind::Cluster) {
-            text += "steady_clock = true\n";
-        }
         let advertised = self.network.advertised(node).to_string();
         if matches!(kind, Kind::Raft | Kind::Cluster) && advertised != listen {
             text += &format!("advertise = \"{advertised}\"\n");

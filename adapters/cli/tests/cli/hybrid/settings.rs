@@ -100,7 +100,6 @@ fn other_kinds_of_nodes_name_the_keys_that_they_do_not_use() {
     group.edit(11, |file| {
         to_many(file);
         file.table("node").set("data", "many");
-        file.table("node").unset("steady_clock");
     });
     assert!(check(&group).contains("`[[client]]`, `council` and `key` have no effect"));
     group.start(11);

@@ -90,12 +90,7 @@ impl NodeSetup {
         };
         let usual = Group::default();
         let file = File {
-            node: Node {
-                slot: given(*slot),
-                listen,
-                data: given(self.data.clone()),
-                steady_clock: self.settings.steady_clock,
-            },
+            node: Node { slot: given(*slot), listen, data: given(self.data.clone()) },
             group: Group {
                 id: id.map_or(usual.id, Spanned::into_inner),
                 request_timeout_ms: timeout.map_or(usual.request_timeout_ms, Spanned::into_inner),

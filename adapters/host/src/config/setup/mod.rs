@@ -240,12 +240,6 @@ impl NodeSetup {
         self
     }
 
-    /// Lets this member of a hybrid or PBFT group [believe no wall clock](Settings::steady_clock) from the group's first command on.
-    pub const fn steady_clock(mut self) -> Self {
-        self.settings.steady_clock = true;
-        self
-    }
-
     /// The address to listen on, as `HOST:PORT`. The default is the node's address as a member.
     pub fn listen(mut self, address: impl Into<String>) -> Self {
         self.listen = Some(address.into());
@@ -371,7 +365,6 @@ impl NodeSetup {
             zone: self.zone.clone().map(given),
             data: given(self.data.clone()),
             needs_all_founders: self.settings.needs_all_founders,
-            steady_clock: self.settings.steady_clock,
         };
         let timeout = || GroupsTable {
             election_timeout_ms: group.election_timeout_ms.take(),

@@ -1,7 +1,5 @@
 //! What a council continues when the members of its group have changed.
 
-use crate::config::council::Config;
-use crate::config::settings::Settings;
 use crate::service::Service;
 use quorate::council::{self, Council};
 use quorate::hlc;
@@ -13,16 +11,8 @@ use quorate::pbft::{self, Checkpoint};
 pub(crate) struct Beginning {
     pub(crate) generation: u32,
     pub(crate) floor: Option<(Checkpoint, Vec<u8>)>,
-    /// As [`Settings::steady_clock`](crate::config::settings::Settings::steady_clock).
+    /// Whether the folder has [the file `steady`](crate::storage::steady_file).
     pub(crate) has_steady_clock: bool,
-}
-
-impl Beginning {
-    /// That of a group with PBFT alone.
-    pub(crate) fn alone(config: &Config, settings: &Settings) -> Self {
-        let has_steady_clock = settings.steady_clock || config.has_steady_clock();
-        Self { has_steady_clock, ..Self::default() }
-    }
 }
 
 /// The state machine in a state of a council, if that belongs to the checkpoint. `machine` is restored from it.

@@ -34,8 +34,7 @@ pub(super) fn open<S: Service<Command: Codec>, P: Platform>(
     if choices.merge.is_none() {
         config.directory = config.directory.without_merging();
     }
-    let clock = ClockWatch::open(platform, &config.directory.council.data, choices.boot, now)
-        .with_steady_clock(settings.steady_clock);
+    let clock = ClockWatch::open(platform, &config.directory.council.data, choices.boot, now);
     let opened = start::hybrid_cluster::open(platform, &config, &settings, clock)
         .map_err(StartError::Hybrid)?;
     let (file, identity, files) =

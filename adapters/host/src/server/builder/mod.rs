@@ -22,7 +22,7 @@ use crate::clock::Pulse;
 use crate::config::settings::Settings;
 use crate::config::{self, Config};
 use crate::disk::{self, log::Options};
-use crate::group::council::{self, Beginning};
+use crate::group::council;
 use crate::group::degraded::{Degradable, DocumentMerges, Merger, Merges, Merging};
 use crate::group::hybrid::served::{Recovered, ServedMember};
 use crate::group::hybrid::{self, Lifecycle, Search};
@@ -398,8 +398,7 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
     let commands = command_limit(settings.max_command_bytes)?;
     let mut config = if choices.merge.is_some() { config } else { config.without_merging() };
     config.keys.clone_from(&settings.keys);
-    let clock = ClockWatch::open(platform, &config.council.data, choices.boot, now)
-        .with_steady_clock(settings.steady_clock);
+    let clock = ClockWatch::open(platform, &config.council.data, choices.boot, now);
     let opened = start::hybrid::open_on(
         platform,
         &config,
@@ -548,14 +547,8 @@ fn council<S: Service, P: Platform>(
     }
     let (data, identity) = (&config.data, settings.identity.as_ref());
     let records = (settings.accept_copy, Outbox::Queue(Vec::new()));
-    let opened = start::council::open_after(
-        platform,
-        config,
-        Beginning::alone(config, &settings),
-        records,
-        settings.keys.clone(),
-        state,
-    );
+    let opened =
+        start::council::open_after(platform, config, None, records, settings.keys.clone(), state);
     let (member, store) = opened.map_err(StartError::Council)?;
     let member = member.with_rules_policy(settings.rules).with_probe(data.clone());
     identity.inspect(|it| it.watch(config.group, None));

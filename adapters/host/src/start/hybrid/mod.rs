@@ -20,6 +20,7 @@ use crate::storage::council::OpenError;
 use crate::storage::platform::{Os, Platform};
 use crate::storage::records::Outbox;
 use crate::storage::small_value::{self, HELD_BACK, MEMBERS};
+use crate::storage::steady_file;
 use crate::storage::store::{self, AmongLiars, Store};
 use crate::wire::address_book::{Book, Entry, Page};
 use quorate::codec::Codec;
@@ -143,9 +144,7 @@ pub fn open_with<S: Service<Command: Codec>>(
     now: Now,
 ) -> Result<Opened<S>, StartError> {
     let records = Outbox::Folder(config.council.data.clone());
-    let is_steady = settings.steady_clock || config.source.has_steady_clock();
-    let clock = ClockWatch::default().with_steady_clock(is_steady);
-    open_on(&Os, config, (settings.accept_copy, records), state, (now, &clock))
+    open_on(&Os, config, (settings.accept_copy, records), state, (now, &ClockWatch::default()))
 }
 
 /// Like [`open`], on any platform.
@@ -157,6 +156,8 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
     (now, clock): (Now, &ClockWatch),
 ) -> Result<Opened<S, P::Disk>, StartError> {
     let is_new = history::is_new(platform, config)?;
+    let has_steady_clock = steady_file::open(platform, &config.council.data, is_new)
+        .map_err(|it| StartError::Council(OpenError::Folder(it.to_string())))?;
     // A new folder records the node's slot, which the group may have chosen.
     let known = newest_generation(platform, config)?;
     let entered = known.as_ref().filter(|_| is_new).map(|it| it.config::<S>(config)).transpose()?;
@@ -190,7 +191,7 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
     let is_empty = replica.raft().log().last() == EntryId::ZERO;
     let held_back = held_back(platform, &config.council.data)?;
     let group = Group::new(replica.with_reserve()).map_err(StartError::Group)?;
-    let mut group = clock.start(now, held_back, group);
+    let mut group = clock.start(now, held_back, group, has_steady_clock);
     if let Some(newest) = newest {
         group = group.with_snapshot(&newest);
     }
@@ -213,7 +214,7 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
     let council = super::council::open_after(
         platform,
         &config.council,
-        generation.beginning(clock.is_steady()),
+        Some(generation.beginning(has_steady_clock)),
         for_council,
         config.keys.clone(),
         rules,
