@@ -5,6 +5,8 @@
 //!
 //! - This member asks such members in their own form, and takes their answers as words. Those hold for 10 s, whatever the logs.
 //! - It answers their questions, and tells them while its time is behind its wall clock.
+//! - They return to their wall clocks with an opening at which nothing is measured, and no later timestamp sets them back. So a member that
+//!   has met one rises to its own wall clock while nothing is measured. Otherwise it would date the next grant back.
 //! - Below rules 7, or if the host passes no questions on, nobody could answer. This member then believes its wall clock at its start, as
 //!   those programs do, unless it is one [with a steady clock](Group::with_steady_clock).
 
@@ -64,6 +66,8 @@ pub(super) struct Older {
     may_ask: bool,
     /// Whether the host has said that this member never believes its wall clock.
     is_steady: bool,
+    /// Whether such a program has asked or answered since this start.
+    are_present: bool,
     /// Whether the member knows the rules of its charter.
     knows_rules: bool,
     /// How far the time was behind the wall clock before this start. `None` once the start is over.
@@ -76,6 +80,7 @@ impl Older {
     pub(super) const AT_START: Self = Self {
         may_ask: false,
         is_steady: false,
+        are_present: false,
         knows_rules: false,
         held_back: Some(Span::ZERO),
         notice_in: None,
@@ -175,6 +180,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             Reason::Notice => self.older.notice_in = Some(self.opening().epoch),
             Reason::Question if word.by == SENDS_WORDS => {}
             Reason::Question => {
+                self.older.are_present = true;
                 // The founders of a new group tell each other their wall clocks.
                 let answer = match self.older_word(now, Reason::Answer(word.wall)) {
                     Some(it) if last == EntryId::ZERO && it.epoch == 0 => {
@@ -187,12 +193,13 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                 }
             }
             Reason::Answer(_) if word.epoch >= last.term.epoch() => {
+                self.older.are_present = true;
                 let time = Stamp::at_millis(word.wall.saturating_sub(word.by)).time();
                 let time = time.after(self.replica.steady_clock().headroom());
                 let time = Reading::new(time, now.mono.max(self.schedule.now()));
                 self.words.hear_older(from, last, time);
             }
-            Reason::Answer(_) => {}
+            Reason::Answer(_) => self.older.are_present = true,
         }
     }
 
@@ -218,6 +225,15 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         true
     }
 
+    /// Rises to the wall clock while nothing is measured, because older programs may have returned to theirs.
+    pub(super) fn return_with_older_programs(&mut self, now: Now) {
+        if self.older.are_present && self.may_have_older_programs() {
+            let is_idle = self.replica.is_idle();
+            let clock = self.replica.steady_clock_mut();
+            clock.rise(now.mono, clock.reach(now, is_idle));
+        }
+    }
+
     /// Whether this member's report lets older programs return to their wall clocks. They do so only if all reports say that.
     pub(super) fn reports_idle(&self) -> bool {
         self.older.notice_in == Some(self.opening().epoch)
@@ -229,5 +245,69 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// While older programs have [stopped the time](super::charter::Pause), a report names the wall clock at which it resumes.
     pub(super) fn resuming_wall(&self, now: Now) -> Option<Wall> {
         now.wall.filter(|_| self.decided.pause().is_stopped)
+    }
+}
+
+#[cfg(all(test, feature = "alloc"))]
+mod tests {
+    use super::{HeldBack, Reason};
+    use crate::codec::Count;
+    use crate::group::{Charter, Group, HashFunction, Input};
+    use crate::id::{Digest, Members, Slot};
+    use crate::lease::{self, Table};
+    use crate::machine::Machine;
+    use crate::replica::{self, Replica};
+    use crate::rules::RulesNumber;
+    use crate::time::{Instant, Now, Span, Wall};
+    use crate::{hlc, raft};
+
+    const WALL_MILLIS: u64 = 1_800_000_000_000;
+    const NOW: Now = Now::both(Instant::ORIGIN, Wall::from_micros(WALL_MILLIS * 1_000));
+
+    #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+    struct NoHash;
+
+    impl HashFunction for NoHash {
+        type Hasher = Count;
+
+        fn finish(_: Count) -> Digest {
+            Digest::NULL
+        }
+    }
+
+    fn idle_member(rules: RulesNumber) -> Group<Table, NoHash> {
+        let members = Members::first(4);
+        let raft = raft::Config::lan(Slot::new(0), members, 1);
+        let charter = Charter::with_rules(members, &raft.limits, rules);
+        let table = Table::new(lease::Config::default(), raft.limits);
+        let roster = crate::membership::roster::Config::default();
+        let config = replica::Config { raft, clock: hlc::Config::default(), roster };
+        let replica = Replica::new(config, table).unwrap();
+        let mut member = Group::new(replica).unwrap().asking_for_time();
+        member.step_vec(NOW, Input::Charter(&charter)).unwrap();
+        member
+    }
+
+    fn hear_two_that_are_behind(member: &mut Group<Table, NoHash>) {
+        let word = HeldBack { epoch: 0, wall: WALL_MILLIS, by: 5_000, reason: Reason::Answer(0) };
+        for from in [Slot::new(1), Slot::new(2)] {
+            member.step_vec(NOW, Input::HeldBack { from, word }).unwrap();
+        }
+    }
+
+    /// The older programs may return to their wall clocks with any opening, and do not say so.
+    #[test]
+    fn an_idle_member_beside_older_programs_is_not_behind_its_wall_clock() {
+        let mut member = idle_member(RulesNumber::SEVENTH);
+        assert!(member.replica().held_back(NOW) > Span::secs(5));
+        hear_two_that_are_behind(&mut member);
+        assert_eq!(member.replica().held_back(NOW), Span::ZERO);
+    }
+
+    #[test]
+    fn with_rules_8_no_answer_makes_a_member_believe_its_wall_clock() {
+        let mut member = idle_member(RulesNumber::EIGHTH);
+        hear_two_that_are_behind(&mut member);
+        assert!(member.replica().held_back(NOW) > Span::secs(5));
     }
 }

@@ -102,6 +102,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             let most = (!self.words.are_settled(now.mono, &own)).then(|| clock.slack());
             self.words.fall_back(now.mono, clock, &own, last, most);
         }
+        self.return_with_older_programs(now);
+        let clock = self.replica.steady_clock_mut();
         let differs = clock.is_far_from_wall(now);
         clock.questions.ask_while(now.mono, differs && may_ask);
         self.drains_log = !own.is_measuring && self.words.are_behind(now, clock, &own);
