@@ -110,7 +110,15 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             return if is_idle { Decree::IdleReport(report) } else { Decree::Report(report) };
         }
         let ((leader, unfit), closing) = (self.leaders.nomination(), self.epoch.closing());
-        let notes = Notes { request, is_idle, is_in_doubt: false, known, leader, unfit, closing };
+        let notes = Notes {
+            request,
+            is_idle,
+            is_in_doubt: self.may_date_back(),
+            known,
+            leader,
+            unfit,
+            closing,
+        };
         if request.is_none() || self.decrees.named == 0 {
             return Decree::AnnotatedReport { report, notes };
         }

@@ -7,21 +7,27 @@
 //! - It answers their questions, and tells them while its time is behind its wall clock.
 //! - They return to their wall clocks with an opening at which nothing is measured, and no later timestamp sets them back. So a member that
 //!   has met one rises to its own wall clock while nothing is measured. Otherwise it would date the next grant back.
+//! - For the same reason, a member that is behind its wall clock dates no grant while `f + 1` of them may be ahead of it. They could end the
+//!   lease on their own. As leader it takes no request, and its report says that it is in doubt: [`Group::may_date_back`].
 //! - Below rules 7, or if the host passes no questions on, nobody could answer. This member then believes its wall clock at its start, as
-//!   those programs do, unless it is one [with a steady clock](Group::with_steady_clock).
+//!   those programs do, unless it is one [with a steady clock](Group::with_steady_clock). Late entries do not set it back either.
 
 use super::outbox::GroupOutbox;
 use super::{Command, Group, HashFunction, Output};
 use crate::hlc::Stamp;
 use crate::id::{EntryId, Members, Slot};
-use crate::machine::Outbox;
+use crate::machine::{Machine, Outbox, Refused};
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::steady::{self, Reading};
-use crate::time::{Now, Span, Wall};
+use crate::time::{Instant, Now, Span, Wall};
+use crate::{quorum, replica};
 
 /// Stands for [`HeldBack::by`] in the questions of a member that also sends words. Only older programs answer these.
 const SENDS_WORDS: u64 = u64::MAX;
+
+/// After so many election timeouts without a request, a leader that [may date back](Group::may_date_back) lets another member lead.
+const LONGEST_DOUBT: u64 = 4;
 
 /// How far the group's time is behind a member's wall clock, in the form of programs up to version 0.1.2. A group with rules 8 has no use for it.
 ///
@@ -74,6 +80,14 @@ pub(super) struct Older {
     held_back: Option<Span>,
     /// The last epoch in which a member has said that it holds the time back.
     notice_in: Option<u32>,
+    /// The members that have sent a word since this start, and so have no such program.
+    newer: Members,
+    /// The older programs that were not ahead of this member when they answered, in this epoch and since its clock last fell.
+    level: Members,
+    /// What the clock would show if nothing had set it back since then.
+    unclamped: Reading,
+    /// Since when this member may date back.
+    doubts_since: Option<Instant>,
 }
 
 impl Older {
@@ -84,7 +98,27 @@ impl Older {
         knows_rules: false,
         held_back: Some(Span::ZERO),
         notice_in: None,
+        newer: Members::NONE,
+        level: Members::NONE,
+        unclamped: Reading::NONE,
+        doubts_since: None,
     };
+
+    pub(super) const fn note_word(&mut self, from: Slot) {
+        self.newer = self.newer.with(from);
+    }
+
+    /// An opening may have moved the time of older programs forward.
+    pub(super) const fn begin_epoch(&mut self) {
+        self.level = Members::NONE;
+    }
+
+    /// The member may have gone back to such a program.
+    const fn meet(&mut self, member: Slot) {
+        self.are_present = true;
+        self.newer = self.newer.without(member);
+        self.level = self.level.without(member);
+    }
 
     pub(super) const fn learn_rules(&mut self) {
         self.knows_rules = true;
@@ -180,7 +214,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             Reason::Notice => self.older.notice_in = Some(self.opening().epoch),
             Reason::Question if word.by == SENDS_WORDS => {}
             Reason::Question => {
-                self.older.are_present = true;
+                self.older.meet(from);
                 // The founders of a new group tell each other their wall clocks.
                 let answer = match self.older_word(now, Reason::Answer(word.wall)) {
                     Some(it) if last == EntryId::ZERO && it.epoch == 0 => {
@@ -193,23 +227,39 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                 }
             }
             Reason::Answer(_) if word.epoch >= last.term.epoch() => {
-                self.older.are_present = true;
+                self.older.meet(from);
+                let behind = self.replica.held_back(now).minus(Span::millis(word.by));
+                if word.epoch >= self.opening().epoch
+                    && behind <= self.replica.steady_clock().slack()
+                {
+                    self.older.level = self.older.level.with(from);
+                }
                 let time = Stamp::at_millis(word.wall.saturating_sub(word.by)).time();
                 let time = time.after(self.replica.steady_clock().headroom());
                 let time = Reading::new(time, now.mono.max(self.schedule.now()));
                 self.words.hear_older(from, last, time);
             }
-            Reason::Answer(_) => self.older.are_present = true,
+            Reason::Answer(_) => self.older.meet(from),
         }
     }
 
-    /// Believes the wall clock if no older program could tell the time: at the start, and while nothing is measured. Returns whether it does.
-    pub(super) fn follow_wall_as_older_programs(&mut self, now: Now) -> bool {
-        let Older { may_ask, knows_rules, .. } = self.older;
+    /// Whether this member relies on its wall clock, because no older program could tell it the time.
+    fn is_alone(&self) -> bool {
+        let Older { may_ask, knows_rules, is_steady, .. } = self.older;
         let first_with_answers = if may_ask { RulesNumber::SEVENTH } else { RulesNumber::EIGHTH };
-        let is_alone = self.decided.rules() < first_with_answers
-            && !self.older.is_steady
-            && (knows_rules || !may_ask);
+        self.decided.rules() < first_with_answers && !is_steady && (knows_rules || !may_ask)
+    }
+
+    /// Whether these members and this one are `n - f`, so that the others can decide no timestamp by themselves.
+    fn are_most(&self, others: Members) -> bool {
+        let members = self.decided.members();
+        others.with(self.me()).shared(members).len() >= quorum::correct(members.len())
+    }
+
+    /// Believes the wall clock if this member is alone: at the start, and while nothing is measured. Returns whether it does.
+    pub(super) fn follow_wall_as_older_programs(&mut self, now: Now) -> bool {
+        let is_alone = self.is_alone();
+        let knows_rules = self.older.knows_rules;
         // A charter that is older than the log may have lower rules than the group.
         let is_current = self.replica.raft().log().last().term.epoch() <= self.opening().epoch;
         let at_start = self.older.held_back.take_if(|_| knows_rules && is_current);
@@ -225,13 +275,58 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         true
     }
 
-    /// Rises to the wall clock while nothing is measured, because older programs may have returned to theirs.
-    pub(super) fn return_with_older_programs(&mut self, now: Now) {
-        if self.older.are_present && self.may_have_older_programs() {
-            let is_idle = self.replica.is_idle();
-            let clock = self.replica.steady_clock_mut();
+    /// Keeps the clock from falling behind those of older programs, or notes that it may have.
+    pub(super) fn keep_up_with_older_programs(&mut self, now: Now) {
+        if !S::MEASURES_TIME || !self.may_have_older_programs() {
+            self.older.doubts_since = None;
+            return;
+        }
+        self.older.newer = self.older.newer.shared(self.decided.members());
+        let may_be_outvoted = !self.are_most(self.older.newer);
+        let undoes_clamps = may_be_outvoted && self.is_alone();
+        let is_idle = self.replica.is_idle();
+        let clock = self.replica.steady_clock_mut();
+        if self.older.are_present {
             clock.rise(now.mono, clock.reach(now, is_idle));
         }
+        let unclamped = self.older.unclamped.read(now.mono);
+        let has_fallen = unclamped.since(clock.read(now.mono)) > clock.max_offset();
+        if has_fallen && undoes_clamps {
+            clock.rise(now.mono, unclamped.min(clock.reach(now, true)));
+        }
+        if has_fallen {
+            self.older.level = Members::NONE;
+        }
+        if has_fallen || clock.read(now.mono) > unclamped {
+            self.older.unclamped = Reading::new(clock.read(now.mono), now.mono);
+        }
+        let is_behind = self.replica.held_back(now) > self.replica.steady_clock().slack();
+        let doubts =
+            is_behind && !self.is_alone() && !self.are_most(self.older.newer.and(self.older.level));
+        if doubts && !self.may_date_back() {
+            self.replica.steady_clock_mut().questions.ask();
+        }
+        self.older.doubts_since = doubts.then(|| self.older.doubts_since.unwrap_or(now.mono));
+    }
+
+    /// Whether a grant with this member's timestamp could end early, because `f + 1` older programs may be ahead of it.
+    pub(super) const fn may_date_back(&self) -> bool {
+        self.older.doubts_since.is_some()
+    }
+
+    /// Below rules 7 no older program answers, so only another leader helps.
+    pub(super) fn hand_over_in_doubt<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        out: &mut GroupOutbox<'_, X>,
+    ) -> Result<(), Refused> {
+        let patience = self.election_timeout().times(LONGEST_DOUBT);
+        let is_over = self.older.doubts_since.is_some_and(|it| now.mono.since(it) >= patience);
+        if is_over && self.replica.raft().leads() {
+            self.older.doubts_since = Some(now.mono);
+            self.replica.step(now, replica::Input::StepDown, out)?;
+        }
+        Ok(())
     }
 
     /// Whether this member's report lets older programs return to their wall clocks. They do so only if all reports say that.

@@ -92,7 +92,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         // Until it has committed an entry, a leader does not know all uncommitted proposals.
         let knows_all = self.counts_proposals() && self.replica.applied().entry.term == raft.term();
         let most = match self.proposals.uncommitted(raft) {
-            _ if self.drains_log => 0,
+            _ if self.drains_log || self.may_date_back() => 0,
             proposals if knows_all && proposals < half => self.most_uncommitted(),
             _ if knows_all => 0,
             _ => half,

@@ -99,6 +99,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if news.has_opening {
             self.epoch.end();
             self.leaders.forgive();
+            self.older.begin_epoch();
             let turn = (self.opening().epoch as usize).wrapping_add(self.me().position());
             let holders = charter.appointment().map_or(Members::NONE, |it| it.holders);
             self.fetcher.prefer(holders.without(self.me()), turn);
@@ -189,6 +190,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.take_checkpoint(out);
         self.certified.hash::<S, H>(&self.replica);
         self.watch_time(now, out);
+        self.hand_over_in_doubt(now, out)?;
         self.appoint(now, out)?;
         self.watch_leader(now);
         self.watch_start(now);

@@ -54,6 +54,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             return false;
         };
         if self.decided.members().without(self.me()).contains(*from) {
+            self.older.note_word(*from);
             self.words.hear(now.mono.max(self.schedule.now()), *from, word);
         }
         true
@@ -102,12 +103,13 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             let most = (!self.words.are_settled(now.mono, &own)).then(|| clock.slack());
             self.words.fall_back(now.mono, clock, &own, last, most);
         }
-        self.return_with_older_programs(now);
+        self.keep_up_with_older_programs(now);
+        let may_date_back = self.may_date_back();
         let clock = self.replica.steady_clock_mut();
         let differs = clock.is_far_from_wall(now);
         clock.questions.ask_while(now.mono, differs && may_ask);
         self.drains_log = !own.is_measuring && self.words.are_behind(now, clock, &own);
-        if self.drains_log && leads {
+        if (self.drains_log || may_date_back) && leads {
             clock.questions.ask();
         }
         let is_withheld = self.words.is_time_withheld(now.mono, clock, &own);

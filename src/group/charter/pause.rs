@@ -1,5 +1,5 @@
-//! How the charter leaves an outage out of the group's time, if too many members are in doubt about its length. Only programs up to version
-//! 0.1.2 report such a doubt, so only groups below rules 8 need this.
+//! How the charter leaves an outage out of the group's time, if too many members are in doubt about its length. Members report such a doubt only
+//! in a group that may have programs up to version 0.1.2, so only groups below rules 8 need this.
 //!
 //! If the time of an opening would depend on reports in doubt, the opening *stops* the time. The members then report their wall clocks. The next
 //! opening *resumes* the time, and names the wall clock at which it does.

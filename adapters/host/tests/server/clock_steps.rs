@@ -38,13 +38,13 @@ fn with_lease(kind: Kind) -> World {
 }
 
 /// A computer whose data folder an older release has begun.
-fn upgraded(id: u64) -> Computer {
+fn upgraded(id: u8) -> Computer {
     let computer = Computer::new(id);
     computer.state().is_upgraded = true;
     computer
 }
 
-fn with_lease_under(kind: Kind, rules: Policy, computer: fn(u64) -> Computer) -> World {
+fn with_lease_under(kind: Kind, rules: Policy, computer: fn(u8) -> Computer) -> World {
     let mut world = World::new(kind);
     world.rules = rules;
     world.set_forward = MINUTE;
