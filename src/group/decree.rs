@@ -2,7 +2,7 @@
 
 use super::charter::NAMED;
 use super::outbox::GroupOutbox;
-use super::{Command, Decree, Group, HashFunction, Mode, Notes, Output, Report};
+use super::{Charter, Command, Decree, Group, HashFunction, Mode, Notes, Output, Report};
 use crate::bounded::List;
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Index};
@@ -19,6 +19,16 @@ const fn report_number(epoch: u32) -> u64 {
     wish_number(epoch).saturating_add(1)
 }
 
+/// What a member knew when it read the time for a report.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+struct Knowledge {
+    at: Instant,
+    /// How many commands at the front of the charter's queue.
+    commands: u32,
+    /// How many requests: the expected one, and then the further ones.
+    requests: usize,
+}
+
 /// What a member has sent to the council. A decree is repeated until the next one replaces it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Decrees {
@@ -27,8 +37,9 @@ pub(super) struct Decrees {
     repeat_at: Instant,
     /// The time of the group when this member left the epoch. Nothing lowers it within an epoch.
     left_at: Stamp,
-    /// When it last read that time.
-    read_at: Option<Instant>,
+    /// What it knew when it first read that time, and when it last did so with more knowledge. An opening may rest on any of its reports,
+    /// so a repetition must not make the commands look younger: the clamp would take the time in between from the steady clock.
+    readings: Option<[Knowledge; 2]>,
     /// Since when it has certainly known all commands of the last opening.
     known_since: Option<Instant>,
     /// How many critical commands the charter had accepted when this member last read that time.
@@ -43,7 +54,7 @@ impl Decrees {
         last: 0,
         repeat_at: Instant::ORIGIN,
         left_at: Stamp::ZERO,
-        read_at: None,
+        readings: None,
         known_since: None,
         known: 0,
         further: List::new(),
@@ -63,10 +74,29 @@ impl Decrees {
         self.repeat_at
     }
 
-    fn raise_time(&mut self, now: Instant, time: Stamp, known: u32) {
-        self.read_at = Some(now);
-        (self.left_at, self.known) = (self.left_at.max(time), known);
+    fn raise_time(&mut self, now: Instant, time: Stamp, known: u32, expects: bool) {
+        self.left_at = self.left_at.max(time);
+        self.known = known;
         self.named = self.further.len();
+        let requests = self.named.saturating_add(expects.into());
+        let present = Knowledge { at: now, commands: known, requests };
+        let [_, last] = self.readings.get_or_insert([present; 2]);
+        if present.commands > last.commands || present.requests > last.requests {
+            *last = present;
+        }
+    }
+
+    /// Counts the commands that the charter has accepted for known requests. This member has known them for as long as their requests.
+    pub(super) fn recognize<C: Command, H: HashFunction>(
+        &mut self,
+        charter: &Charter<C, H>,
+        expected: Option<(ClientId, u64)>,
+    ) {
+        for reading in self.readings.iter_mut().flatten() {
+            let requests = expected.iter().chain(self.further.iter()).take(reading.requests);
+            let commands = charter.commands_of(|request| requests.clone().any(|it| *it == request));
+            reading.commands = reading.commands.max(commands);
+        }
     }
 
     /// Notes another request. One that finds no room waits for a later opening.
@@ -81,14 +111,18 @@ impl Decrees {
         self.known_since.map_or(Span::ZERO, |it| now.since(it))
     }
 
-    /// Whether the charter had accepted so many commands when this member read its time. An opening takes the first ones.
-    pub(super) const fn has_known(&self, commands: usize) -> bool {
-        self.known as usize >= commands
+    /// The first reading at which this member knew so many commands of the queue. An opening takes the first ones. If it has counted a report
+    /// of this member, the last reading suffices (C16).
+    pub(super) fn knew_at(&self, commands: usize, is_counted: bool) -> Option<Instant> {
+        let [first, last] = self.readings?;
+        let sufficient = [first, last].into_iter().find(|it| it.commands as usize >= commands);
+        sufficient.or(is_counted.then_some(last)).map(|it| it.at)
     }
 
-    /// Forgets the report, because another epoch has begun. If the opening has counted that report, this member knew its commands (C16).
-    pub(super) fn begin_epoch(&mut self, knew_commands: bool) {
-        self.known_since = self.read_at.take().filter(|_| knew_commands);
+    /// Forgets the report, because another epoch has begun. This member has known the commands of its opening since `known_since`.
+    pub(super) fn begin_epoch(&mut self, known_since: Option<Instant>) {
+        self.known_since = known_since;
+        self.readings = None;
         (self.left_at, self.known) = (Stamp::ZERO, 0);
         (self.further, self.named) = (List::new(), 0);
     }
@@ -182,7 +216,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if self.decrees.take_due(now.mono, sequence, self.election_timeout()) {
             if self.mode() == Mode::Closed {
                 let time = self.resuming_wall(now).map_or_else(|| self.report_time(now), Stamp::at);
-                self.decrees.raise_time(now.mono, time, self.decided.queued());
+                let expects = self.epoch.expected().is_some();
+                self.decrees.raise_time(now.mono, time, self.decided.queued(), expects);
             }
             out.out.push(Output::Decree { sequence });
         }

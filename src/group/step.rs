@@ -104,10 +104,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             let holders = charter.appointment().map_or(Members::NONE, |it| it.holders);
             self.fetcher.prefer(holders.without(self.me()), turn);
             let is_counted = had_reported || holders.contains(self.me());
-            let knew_commands = is_counted || self.decrees.has_known(self.opening().commands.len());
-            self.decrees.begin_epoch(news.has_no_gap && knew_commands);
+            let known_since = self.decrees.knew_at(self.opening().commands.len(), is_counted);
+            self.decrees.begin_epoch(known_since.filter(|_| news.has_no_gap));
             self.progress.trust_council();
         }
+        self.decrees.recognize(charter, self.epoch.expected());
         if news.has_checkpoint {
             self.fetcher.stop_waiting_for_state();
         }

@@ -58,6 +58,15 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         answer
     }
 
+    /// How many commands at the front of the queue stem from these requests (C16).
+    pub(in crate::group) fn commands_of(&self, is_named: impl Fn((ClientId, u64)) -> bool) -> u32 {
+        if !self.cause.is_some_and(&is_named) {
+            return 0;
+        }
+        let named = self.followers.iter().take_while(|it| is_named(it.0));
+        named.last().map_or(u32::try_from(self.due).unwrap_or(0), |it| it.1)
+    }
+
     /// Notes a request whose commands begin at this place of the queue. One that finds no room waits for a later opening.
     pub(super) fn note_follower(&mut self, request: (ClientId, u64), place: usize) {
         let end = self.followers.last().map_or(self.due, |it| it.1 as usize);

@@ -1,11 +1,13 @@
 //! Early reports that name several requests (C16).
 
-use super::states::{ANN, BOB, Size};
-use super::world::{LIAR, World};
+use super::clocks::grant_to_ann;
+use super::states::{ANN, BOB, Size, acquire, custody};
+use super::world::{LIAR, SMALL, World};
 use quorate::StateMachine;
 use quorate::bounded::List;
 use quorate::group::{Charter, Decree, Input, client_of};
 use quorate::id::{ClientId, Members, Slot};
+use quorate::lease::{Custody, custody::Command};
 use quorate::limits::SERVER;
 use quorate::rules::RulesNumber;
 
@@ -64,4 +66,49 @@ fn a_later_request_that_only_the_liar_names_is_not_stamped_with_the_earlier_ones
         clients.insert(place, CAT);
         assert_eq!(open_after(&mut world, &clients), clients[..place]);
     }
+}
+
+/// The reports that the members send in the next 200 ms.
+fn next_reports(world: &mut World<Custody>) -> Vec<(ClientId, u64, Decree<Command>)> {
+    world.waiting.clear();
+    world.run(200);
+    std::mem::take(&mut world.waiting)
+}
+
+/// Beside a lease, the members know Bob's request for 6 s and Cat's for 3 s, and repeat their reports. The council then orders these
+/// requests, and three reports that are all dated to Bob's request. Returns the whole seconds that each member's time has lost.
+fn seconds_lost_by_opening(clients: &[ClientId]) -> [u64; 4] {
+    let mut world = World::new(SMALL, custody);
+    grant_to_ann(&mut world, 600);
+    world.is_ordering = false;
+    let date = world.stamp();
+    for client in [BOB, CAT] {
+        (0..4).for_each(|at| world.step(at, Input::Request { client, sequence: 1 }));
+        world.run(3_000);
+    }
+    let reports = next_reports(&mut world);
+    // No word gives back what the opening takes.
+    world.passes = Box::new(|_, _, _| false);
+    for client in clients {
+        world.order_request((*client, 1), &Decree::Critical(acquire("gate", "bob", 600)));
+    }
+    let uncounted = client_of(Slot::new(0));
+    for (client, _, mut decree) in reports.into_iter().filter(|it| it.0 != uncounted) {
+        let Decree::ReportForRequests { report, .. } = &mut decree else { panic!("{decree:?}") };
+        report.time = date;
+        world.order(client, &decree);
+    }
+    assert_eq!(world.charter.opening().commands.len(), clients.len());
+    let time_of = |at: usize| world.groups[at].replica().time(world.now());
+    std::array::from_fn(|at| world.stamp().since(time_of(at)).as_millis() / 1_000)
+}
+
+#[test]
+fn repeated_reports_take_no_time_from_the_members() {
+    assert_eq!(seconds_lost_by_opening(&[BOB]), [0; 4]);
+}
+
+#[test]
+fn a_command_that_is_dated_back_is_not_as_old_as_an_earlier_one_of_its_opening() {
+    assert_eq!(seconds_lost_by_opening(&[BOB, CAT]), [2; 4]);
 }

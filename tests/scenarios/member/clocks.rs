@@ -258,6 +258,13 @@ fn round_trips_of_300_ms_replace_no_leader_beside_critical_commands() {
 }
 
 #[test]
+fn round_trips_of_300_ms_replace_no_leader_whose_followers_repeat_their_reports() {
+    let seeds = [6, 90];
+    let changes = seeds.map(|it| changes_on_a_wan::<Mixed>(WALLS[2], Request::Critical, it));
+    assert_eq!(changes, [0; 2]);
+}
+
+#[test]
 fn an_idle_group_writes_nothing_whatever_the_wall_clocks_show() {
     fn test<M: Leasing>(group: &mut Sandbox<M>, class: Class) {
         group.ask(0, &class(lease::Command::Expire)).unwrap();
