@@ -104,6 +104,10 @@ pub mod __private {
         pub use crate::certificates::*;
     }
 
+    pub mod founding {
+        pub use crate::membership::founding::*;
+    }
+
     pub mod gate {
         pub use crate::membership::gate::*;
     }

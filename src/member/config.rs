@@ -56,7 +56,7 @@ impl Node {
 
 /// A group as it was founded. All its members and clients have the same, also those that come later.
 ///
-/// Only the timeout, the degraded mode, the clients, the contacts, the policy for upgrades and the limit of the state may differ or change. Members ignore a node that differs in anything else, and refuse
+/// Only the timeout, the degraded mode, the clients, the contacts, the way of founding, the policy for upgrades and the limit of the state may differ or change. Members ignore a node that differs in anything else, and refuse
 /// such files.
 ///
 /// ```
@@ -75,6 +75,7 @@ pub struct Config {
     pub(super) timeout: Span,
     pub(super) frame: usize,
     pub(super) degraded: Option<group::degraded::Config>,
+    pub(super) founds_explicitly: bool,
     limits: Limits,
     upgrades: Policy,
     /// Zero stands for the limit of the founding.
@@ -95,6 +96,7 @@ impl Config {
             timeout: Span::millis(150),
             frame: FRAME.min(1_232),
             degraded: None,
+            founds_explicitly: false,
             limits: MOST,
             upgrades: Policy::Raise,
             state_limit: 0,
@@ -102,6 +104,16 @@ impl Config {
         }
         .with_contacts(founders);
         Self { founders: it.contacts.clone(), ..it }
+    }
+
+    /// Lets founders with empty files wait until one of them gets [`Input::Found`](super::Input::Found). Give it to all founders.
+    ///
+    /// Without this, such founders begin once they have heard each other. So if all of them lose their files, while the nodes that have
+    /// joined are out of reach, they found a second group.
+    #[must_use]
+    pub const fn with_explicit_founding(mut self) -> Self {
+        self.founds_explicitly = true;
+        self
     }
 
     /// The present members, once they are not the founders any more. A client or a node that joins asks these, and believes their keys.

@@ -71,6 +71,12 @@ impl Context<'_> {
     /// Sends a message to another node.
     pub(super) fn send(&mut self, to: NodeId, message: Encoding<'_>) {
         let head = Head { group: self.own.group, run: self.own.run, fragment: None };
+        self.send_with(head, to, message);
+    }
+
+    /// The same with another head.
+    #[inline]
+    pub(super) fn send_with(&mut self, head: Head, to: NodeId, message: Encoding<'_>) {
         let (frame, seed) = (self.own.config.frame, self.now.mono.as_micros());
         if head
             .frames((frame, seed), message, &mut |bytes| self.output(Output::Send { to, bytes }))

@@ -8,6 +8,7 @@ use crate::codec::Malformed;
 use crate::event::{self, Event};
 use crate::id::NodeId;
 use crate::limits::FRAME;
+use crate::membership::founding::NotFounded;
 use core::fmt;
 
 /// Bytes to send or to store. They dereference to `[u8]`.
@@ -49,6 +50,10 @@ pub enum Input<'a> {
     /// Ask the group to remove this node, which may be the member's own. [`Member::voters`] shows the result. A [`Hybrid`] member refuses
     /// this, because only the operator's [`Client`] changes its group.
     Remove(NodeId),
+    /// Found a group that [waits for that](Config::with_explicit_founding). Give it to one founder, when an operator asks for it, and never
+    /// at each start. It needs the answers of all founders within 20 election timeouts. [`Output::Founded`] ends it, and until then a
+    /// second one is refused.
+    Found,
 }
 
 /// What the host of a [`Member`] must do or know. `Erase`, `Append` and `Sync` keep their order; the rest may be done at any time.
@@ -107,6 +112,8 @@ pub enum Output {
     Orphaned(usize),
     /// Something for logs and metrics.
     Event(Event),
+    /// The outcome of [`Input::Found`]. After `Ok`, all founders have begun.
+    Founded(Result<(), NotFounded>),
 }
 
 /// Whether a member takes part in its group.
@@ -115,7 +122,7 @@ pub enum Output {
 pub enum Status {
     /// It waits for its first two syncs.
     Starting,
-    /// It waits until other members accept it, or for a last sync before it stops.
+    /// It waits for the [founding](Input::Found), until other members accept it, or for a last sync before it stops.
     Waiting,
     /// It takes part. The group may still lack a leader or a quorum.
     Running,
@@ -151,6 +158,8 @@ pub enum Stop {
     /// the state itself. The member first restores the clone from a snapshot. It stops only if no snapshot fits, or if the state still
     /// differs. The files are good.
     SharedState,
+    /// It waits for the [founding](Input::Found) with empty files, but another founder has begun.
+    FoundedWithout,
 }
 
 const REPLACE: &str = "remove this node from the group, and let it join with empty files, a new id and, if it has a key, a new one";
@@ -162,6 +171,7 @@ impl fmt::Display for Stop {
             Self::OlderProgram => return f.write_str("this program cannot read what the group has committed; start the newer program on the same files"),
             Self::StateFailed => return f.write_str("a command has left the state unusable; mend the state machine, and start the member on the same files"),
             Self::SharedState => return f.write_str("the state is too large, and its clones share memory; let `shrinks_state` answer for every command, and start the member on the same files"),
+            Self::FoundedWithout => "another founder has begun without these files; if the group was never used, give all founders `with_explicit_founding` and empty files; otherwise this node has lost its disk",
             Self::LostDisk => "this node has taken part with other files",
             Self::OlderDisk => "the files lack what this node had stored",
             Self::OtherGroup => "the files belong to another group",

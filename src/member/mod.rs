@@ -17,6 +17,7 @@
 //! | Run one member at a time on these files. | Both runs vote, and overwrite each other's records. |
 //! | Say truly which node has sent a frame or an answer, and drop damaged ones. Where anybody may lie, that needs authenticated channels, such as TLS. | Everything: one liar could speak for all members. |
 //! | Give [`Input::Tick`] when the [deadline](Machine::deadline) has passed. Give a monotonic clock, and the wall clock if there is one. | Progress. |
+//! | Use [`Config::with_explicit_founding`], and give [`Input::Found`] only once in the life of the group. | Founders that have all lost their files can found a second group. |
 //! | Give each start of a member or a client a new random number. | A late frame or an erased disk goes unnoticed. |
 //!
 //! Frames, requests and answers may be lost, doubled, reordered and late. The host decides which nodes and clients it lets in.
@@ -29,12 +30,13 @@
 //! use quorate::{Machine, time::{Now, Span}};
 //!
 //! let (me, mut now) = (NodeId::new(1), Now::mono(0));
-//! let config = Config::new(GroupId::new(7), [Node::new(me)]); // A group of one.
+//! let config = Config::new(GroupId::new(7), [Node::new(me)]).with_explicit_founding(); // A group of one.
 //! let (state, random) = (Table::new(Default::default(), Default::default()), [0x5eed, 0xc11e]);
 //! let mut files = [Vec::new(), Vec::new()];
 //! let start = Start::new(&config, me, state, random[0]);
 //! let mut member = Member::<Raft<_>>::recover(now, start, [&files[0], &files[1]])?;
 //! let mut client = Client::<Table>::new(&config, random[1])?;
+//! let mut outputs = member.step_vec(now, Input::Found)?; // Once in the life of the group, when the operator asks for it.
 //!
 //! let (scope, holder) = (Name::new("door")?, Name::new("ann")?);
 //! let request = Request::Normal(Command::Acquire { scope, holder, duration: Span::secs(10) });
@@ -42,17 +44,18 @@
 //! let outcome = loop {
 //!     now.mono = now.mono.after(Span::millis(1)); // Your program keeps the time.
 //!     sent.extend(client.step_vec(now, client::Input::Tick)?);
-//!     let outputs = match sent.pop() {
+//!     outputs.extend(match sent.pop() {
 //!         Some(client::Output::Done(outcome)) => break outcome,
 //!         Some(client::Output::Send { bytes, .. }) => member.step_vec(now, Input::Request { from: 0, bytes: &bytes })?,
 //!         _ => member.step_vec(now, sync.take().map_or(Input::Tick, Input::Synced))?,
-//!     };
-//!     for output in outputs {
+//!     });
+//!     for output in outputs.drain(..) {
 //!         match output {
 //!             Output::Erase { file } => files[file].clear(),
 //!             Output::Append { file, bytes } => files[file].extend_from_slice(&bytes),
 //!             Output::Sync(receipt) => sync = Some(receipt), // After an fsync of both files.
 //!             Output::Answer { bytes, .. } => sent.extend(client.step_vec(now, client::Input::Answer { from: me, bytes: &bytes })?),
+//!             Output::Founded(outcome) => outcome?,
 //!             _ => {} // With more members, `Output::Send` has their frames.
 //!         }
 //!     }
@@ -78,6 +81,7 @@ macro_rules! encoding {
 pub mod client;
 mod config;
 mod encoded;
+mod founding;
 mod frames;
 #[cfg(feature = "alloc")]
 pub mod fuzz;
@@ -99,6 +103,7 @@ mod tickets;
 mod waiting;
 mod wall_clock;
 
+pub use crate::membership::founding::NotFounded;
 pub use client::Client;
 pub use config::{Config, ConfigError, Node, Start};
 pub use encoded::State;
@@ -117,6 +122,7 @@ use crate::rules::agreement::HeldBy;
 use crate::state_machine::Position;
 use crate::time::{Instant, Now};
 use core::mem::MaybeUninit;
+use founding::Founding;
 use journal::Journal;
 use mode::Own;
 use records::{Found, Records};
@@ -132,6 +138,7 @@ pub struct Member<M> {
     mode: M,
     own: Own,
     now: Instant,
+    founding: Founding,
     journal: Journal,
     tickets: Tickets,
     waiting: Waiting,
@@ -152,7 +159,7 @@ impl<M: Mode> Member<M> {
         let parts = (start.config, start.node, start.random, start.keys);
         let (own, found, seed) = Self::prepare(now, parts, &start.state, files)?;
         let mut member = Self::assemble(now, (own, &found), seed, start.state);
-        member.mode.recover(now, &member.own, found.records)?;
+        member.read(now, found.records)?;
         Ok(member)
     }
 
@@ -171,7 +178,7 @@ impl<M: Mode> Member<M> {
         let parts = (start.config, start.node, start.random, start.keys);
         let prepared = Self::prepare(now, parts, &start.state, files);
         let (member, records) = Self::put(place, now, prepared, start.state)?;
-        crate::bounded::apart(|| member.mode.recover(now, &member.own, records))?;
+        crate::bounded::apart(|| member.read(now, records))?;
         Ok(member)
     }
 
@@ -213,9 +220,16 @@ impl<M: Mode> Member<M> {
             tickets: Tickets::new(own.run.number),
             own,
             now: now.mono,
+            founding: Founding::BEGUN,
             waiting: Waiting::default(),
             status: Status::Starting,
         }
+    }
+
+    #[inline(always)]
+    fn read(&mut self, now: Now, records: Records<'_>) -> Result<(), RecoverError> {
+        self.founding.recover(&self.own, records)?;
+        self.mode.recover(now, &self.own, records)
     }
 
     /// Whether the member takes part.

@@ -1,6 +1,7 @@
 //! A step of a member.
 
 use super::encoded::Command;
+use super::founding::{self, Founding};
 use super::frames::{Fragment, Head};
 use super::journal::Journal;
 use super::mode::{Context, Own, Run};
@@ -34,9 +35,15 @@ impl<M: Mode> Machine for Member<M> {
         match self.status {
             Status::Starting => (!self.journal.is_syncing()).then_some(self.now),
             Status::Waiting if self.journal.is_closing() => None,
+            Status::Waiting if !self.founding.has_begun() => self.founding.deadline(),
             Status::Waiting | Status::Running => {
                 let gives_up_at = disk_deadline(&self.mode, &self.journal, &self.own);
-                self.mode.deadline().into_iter().chain(gives_up_at).min()
+                self.mode
+                    .deadline()
+                    .into_iter()
+                    .chain(gives_up_at)
+                    .chain(self.founding.deadline())
+                    .min()
             }
             Status::Left | Status::Stopped(_) => None,
         }
@@ -54,7 +61,7 @@ impl<M: Mode> Member<M> {
         input: Input<'_>,
         out: &mut dyn FnMut(Output),
     ) -> Result<(), Refused> {
-        let Self { mode, own, journal, tickets, waiting, status, .. } = self;
+        let Self { mode, own, founding, journal, tickets, waiting, status, .. } = self;
         let cx = &mut Context {
             now: Now { mono: now.mono.max(self.now), ..now },
             own,
@@ -78,10 +85,11 @@ impl<M: Mode> Member<M> {
             (Input::Read(_) | Input::Remove(_), _) => {
                 return Err(Refused::NotLeader { leader: None });
             }
+            (Input::Found, _) => founding.found(cx)?,
             // The senders repeat what arrives too early.
             (Input::Tick, _) | (_, Status::Starting) => {}
             (Input::Frame { from, bytes }, _) => {
-                if receive(mode, (from, bytes), cx).is_err() {
+                if receive(mode, founding, (from, bytes), cx).is_err() {
                     cx.event(Event::Unheeded { from, why: Ignored::Malformed });
                 }
             }
@@ -96,8 +104,11 @@ impl<M: Mode> Member<M> {
             if cx.is_due(disk_deadline(mode, cx.journal, cx.own)) {
                 step_down(mode, cx);
             }
-            mode.settle(cx);
-            if cx.submit(mode) {
+            founding.settle(cx);
+            if founding.has_begun() {
+                mode.settle(cx);
+            }
+            if cx.submit(mode) && founding.has_begun() {
                 mode.settle(cx);
             }
             cx.watch_wall_clock(mode);
@@ -106,6 +117,7 @@ impl<M: Mode> Member<M> {
         let unusable = mode.why_unusable().or(cx.waiting.trials.why_unusable());
         if unusable.is_some() {
             cx.give_up();
+            founding.give_up(cx);
             cx.has_halted = true;
         }
         if cx.journal.is_closing() {
@@ -113,14 +125,21 @@ impl<M: Mode> Member<M> {
             (cx.out)(Output::Status(*status));
             return Ok(());
         }
-        cx.finish(|cx| mode.image(cx));
+        cx.finish(|cx| {
+            founding.image(cx);
+            mode.image(cx);
+        });
+        let present = if founding.has_begun() { mode.status() } else { founding.status() };
         if cx.has_halted {
             *status = Status::Stopped(unusable.unwrap_or(super::Stop::NoRoom));
             (cx.out)(Output::Status(*status));
-        } else if cx.journal.is_open() && *status != mode.status() {
-            *status = mode.status();
-            if *status != Status::Running {
+        } else if cx.journal.is_open() && *status != present {
+            *status = present;
+            if present != Status::Running {
                 cx.give_up();
+            }
+            if matches!(present, Status::Left | Status::Stopped(_)) {
+                founding.give_up(cx);
             }
             cx.output(Output::Status(*status));
         }
@@ -139,6 +158,7 @@ fn await_last_sync(
     match input {
         Input::Synced(receipt) => cx.confirm_last(receipt),
         Input::Read(_) | Input::Remove(_) => return Err(Refused::NotLeader { leader: None }),
+        Input::Found => return Err(Refused::Stopped),
         Input::Tick | Input::Frame { .. } | Input::Request { .. } => {}
     }
     if !cx.journal.is_closing() {
@@ -172,13 +192,18 @@ fn step_down(mode: &mut impl Mode, cx: &mut Context<'_>) {
 /// Handles a frame.
 fn receive(
     mode: &mut impl Mode,
+    founding: &mut Founding,
     (from, mut bytes): (NodeId, &[u8]),
     cx: &mut Context<'_>,
 ) -> Result<(), Malformed> {
     let head = Head::decode(&mut bytes)?;
     match head.fragment {
+        None if head.group == founding::group_of(cx.own) => {
+            founding.hear(from, head.run.number, bytes, cx)?
+        }
         _ if head.group != cx.own.group => cx.output(Output::Foreign(from)),
         _ if from == cx.own.node || bytes.len() > cx.own.config.frame => return Err(Malformed),
+        _ if !founding.has_begun() => founding.note_begun(from, cx),
         None => _ = mode.hear((from, head.run), bytes, cx)?,
         Some(fragment) => receive_fragment(mode, (from, head.run), (fragment, bytes), cx)?,
     }

@@ -22,6 +22,7 @@
 
 mod address;
 pub mod detector;
+pub(crate) mod founding;
 pub(crate) mod gate;
 pub mod gossip;
 pub mod placement;

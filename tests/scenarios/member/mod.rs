@@ -3,6 +3,7 @@
 mod changes;
 mod clients;
 mod clocks;
+mod explicit_founding;
 mod files;
 mod founding;
 mod fuzz;
