@@ -199,6 +199,18 @@ pub(crate) enum Command {
     },
     /// Write the configuration files, keys and certificates of a new group or cluster, and print the commands that start it.
     Init(crate::init::Options),
+    /// Found a new group or cluster, once: its founders run with `explicit_founding` and empty data directories, and wait for this.
+    Found {
+        /// The configuration file of any founder.
+        #[arg(long, value_name = "FILE")]
+        config: PathBuf,
+        /// A certificate with the role administer, and its key [default: that of the node].
+        #[arg(long, value_name = "FILE", value_parser = identity)]
+        identity: Option<Identity>,
+        /// How long to wait for all founders, such as 500ms, 10s or 2m.
+        #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration)]
+        timeout: Duration,
+    },
     /// Make the certificates with which the members and clients of a group find and trust each other over TLS.
     Keys {
         /// The directory for the files. If it has authority.pem and authority.key, also of your own making, that CA signs the

@@ -23,6 +23,10 @@ pub(crate) fn check(file: &Path, identity: Option<Identity>) -> Verdict {
         return Err(usage(&"this kind of node has its certificate in [tls]; leave out --identity"));
     }
     let (config, settings) = settings::load(file).map_err(|error| usage(&error))?;
+    let founding = (!config.members.is_empty()).then(|| match settings.explicit_founding {
+        true => "with an empty data folder it waits for `quorate found`".to_owned(),
+        false => format!("without `explicit_founding = true` in [node], {}", crate::found::RISK),
+    });
     if let Some(config) = crate::files::hybrid_cluster(file)? {
         let (own, id) = (&config.directory, config.directory.node.node.id);
         let certificate =
@@ -36,7 +40,12 @@ pub(crate) fn check(file: &Path, identity: Option<Identity>) -> Verdict {
             "each group has {} replicas, and tolerates members that lie",
             config.replication_factor
         ))?;
-        certificate.iter().chain(&key).chain(&own.unused).try_for_each(|line| show(line))?;
+        founding
+            .iter()
+            .chain(&certificate)
+            .chain(&key)
+            .chain(&own.unused)
+            .try_for_each(|line| show(line))?;
         return show(&format!(
             "its data are in {}",
             own.council.data.parent().unwrap_or(&own.council.data).display()
@@ -54,7 +63,11 @@ pub(crate) fn check(file: &Path, identity: Option<Identity>) -> Verdict {
             _ => format!("it is one of {nodes} nodes"),
         };
         show(&format!("node {id} with many groups listens on {listen}; {role}"))?;
-        certificate.iter().chain(&config.unused).try_for_each(|line| show(line))?;
+        founding
+            .iter()
+            .chain(&certificate)
+            .chain(&config.unused)
+            .try_for_each(|line| show(line))?;
         return show(&format!("its data are in {}", config.node.data.display()));
     }
     let (node, group) = (&config.node, config.group.id);
@@ -70,7 +83,7 @@ pub(crate) fn check(file: &Path, identity: Option<Identity>) -> Verdict {
         0 => "it joins an existing group (serve --join HOST:PORT)".to_owned(),
         founders => format!("it founds the group, with {founders} members in all"),
     })?;
-    certificate.iter().try_for_each(|line| show(line))?;
+    founding.iter().chain(&certificate).try_for_each(|line| show(line))?;
     if tolerates.is_some() {
         show("the group tolerates members that lie")?;
     }

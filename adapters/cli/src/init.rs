@@ -50,6 +50,9 @@ pub(crate) struct Options {
     /// Make no certificates: traffic is neither encrypted nor authenticated.
     #[arg(long)]
     no_tls: bool,
+    /// Let the nodes wait until `quorate found` has founded the group. Without this, nodes that lose their disks can found a second one.
+    #[arg(long, conflicts_with = "pbft")]
+    explicit_founding: bool,
 }
 
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
@@ -114,6 +117,9 @@ pub(crate) fn run(options: &Options) -> Verdict {
     signing_keys
         .iter()
         .try_for_each(|(file, what)| show(&format!("{}: {what}", file.display())))?;
+    if !options.explicit_founding && !options.pbft {
+        show(&format!("Without --explicit-founding, {}.", crate::found::RISK))?;
+    }
     next_steps(options, &places).iter().try_for_each(|line| show(line))
 }
 
@@ -141,6 +147,9 @@ fn own_tables(Place { id, address, .. }: &Place, options: &Options) -> String {
         text += &format!("advertise = \"{address}\"\n");
     }
     text += &format!("data = \"data/{id}\"\n");
+    if options.explicit_founding {
+        text += "explicit_founding = true\n";
+    }
     if !options.no_tls {
         text += &format!("\n[tls]\nidentity = \"{}\"\n", certificate_of(id, options));
     }
@@ -181,6 +190,11 @@ fn next_steps(options: &Options, places: &[Place]) -> Vec<String> {
     }
     let nodes: Vec<_> = places.iter().map(|it| it.address.to_string()).collect();
     let identity = if has_tls { " --identity keys/admin.pem" } else { "" };
+    if options.explicit_founding {
+        lines.push("Found the group, once:".to_owned());
+        lines.extend(enter.clone().filter(|_| !is_local));
+        lines.push(format!("  quorate found --config node1.toml{identity}"));
+    }
     let group = format!("--nodes {}{identity}", word(&nodes.join(",")));
     let first = if options.cluster {
         "Create groups, acquire a lease in group 1"
@@ -188,7 +202,7 @@ fn next_steps(options: &Options, places: &[Place]) -> Vec<String> {
         "Acquire a lease"
     };
     lines.push(format!("{first}, and look at the group:"));
-    lines.extend(enter.filter(|_| !is_local));
+    lines.extend(enter.filter(|_| !is_local && !options.explicit_founding));
     if options.pbft {
         lines.extend(pbft::first_commands(identity));
         return lines;

@@ -24,6 +24,7 @@ mod demo;
 mod describe;
 mod directory;
 mod files;
+mod found;
 mod groups;
 mod http;
 mod init;
@@ -123,6 +124,9 @@ fn main() -> ExitCode {
             conclude(keys::make(&folder, &order))
         }
         Command::Init(options) => conclude(init::run(&options)),
+        Command::Found { config, identity, timeout } => {
+            conclude(found::run(&config, identity, timeout))
+        }
         Command::Check { config, identity } => conclude(describe::check(&config, identity)),
         Command::Completions { shell } => conclude(describe::completions(shell)),
         Command::Man { command } => conclude(describe::manual(&command)),

@@ -153,6 +153,11 @@ pub mod __private {
         LONGEST_STEP, LOOKING, Lookup, Race, backoff, link_patience, widen_backlog,
     };
 
+    /// The explicit founding.
+    pub mod founding {
+        pub use crate::client::founding::{Founding, Next};
+    }
+
     /// Backups, restores and recoveries of every kind of node.
     pub mod recovery {
         pub use crate::start::recovery::network::{

@@ -13,7 +13,7 @@ struct Followed {
 
 /// Runs `init` for so many nodes, checks their files, and returns what it has printed. Each node has an address on loopback that no
 /// other test uses, so the ports above its own are free too.
-fn init(folder: &Folder, count: usize, options: &str) -> String {
+pub(crate) fn init(folder: &Folder, count: usize, options: &str) -> String {
     let ports = (1..).zip(free_addresses(count));
     let addresses: Vec<_> = ports
         .map(|(n, it)| format!("127.{}.{}.{n}:{}", it.port() >> 8, it.port() & 255, it.port()))

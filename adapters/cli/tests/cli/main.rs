@@ -14,6 +14,7 @@ mod environment;
 mod explore;
 mod files;
 mod floods;
+mod founding;
 mod groups;
 mod health;
 mod histories;

@@ -4,6 +4,7 @@ pub mod admin;
 pub mod backup;
 pub mod changes;
 pub mod degraded;
+pub(crate) mod founding;
 #[doc(hidden)]
 pub mod group;
 pub mod guarantee;

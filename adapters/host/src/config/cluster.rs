@@ -80,6 +80,8 @@ pub struct Config {
     pub unused: Vec<String>,
     /// As [`Settings::accept_copy`](crate::config::settings::Settings::accept_copy).
     pub accept_copy: bool,
+    /// As [`Settings::explicit_founding`](crate::config::settings::Settings::explicit_founding).
+    pub explicit_founding: bool,
     /// As [`Settings::max_command_bytes`](crate::config::settings::Settings::max_command_bytes).
     pub max_command_bytes: Option<usize>,
     /// As [`Settings::identity`](crate::config::settings::Settings::identity). The certificate names group 0.
@@ -161,6 +163,7 @@ pub(super) fn read(config: config::Config, tables: &File) -> Result<Option<Confi
         rules,
         unused,
         accept_copy: false,
+        explicit_founding: tables.node.get_ref().explicit_founding,
         max_command_bytes: super::command_bytes::read(tables)?,
         identity: None,
         pulse: None,

@@ -61,6 +61,7 @@ pub mod cluster;
 mod command_bytes;
 pub mod council;
 mod error;
+pub(crate) mod founders;
 pub mod hybrid;
 pub mod hybrid_cluster;
 pub(crate) mod kind;

@@ -53,6 +53,8 @@ pub(super) struct NodeTable {
     pub(super) data: Spanned<PathBuf>,
     #[serde(default)]
     pub(super) needs_all_founders: bool,
+    #[serde(default)]
+    pub(super) explicit_founding: bool,
 }
 
 #[derive(Clone, Debug, Deserialize)]

@@ -54,6 +54,9 @@ pub struct Settings {
     /// Whether a founder of a Raft group waits for all other founders, not only for a majority: `needs_all_founders`. Then a founder that
     /// starts late and one that has lost its disk cannot found a second group. Set it on all founders.
     pub needs_all_founders: bool,
+    /// Whether a founder with an empty data folder waits for `quorate found` or `Asker::found`: `explicit_founding`. Without this, founders
+    /// that have lost their disks can found a second group. Set it on all founders. A council refuses it, because its members never change.
+    pub explicit_founding: bool,
 }
 
 /// Reads all of a node's configuration file.
@@ -83,6 +86,7 @@ impl Settings {
             unused: config::unused_in(text, folder).map_err(located)?,
             read_lease_drift_ppm: config::read_lease_in(text).map_err(located)?,
             needs_all_founders: Source::new(file, text, folder).needs_all_founders(),
+            explicit_founding: Source::new(file, text, folder).has_explicit_founding(),
             ..Self::default()
         };
         if let Some(millis) = config::divergence_in(text).map_err(located)? {

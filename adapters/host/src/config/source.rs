@@ -53,7 +53,11 @@ impl Source {
         self.tables().is_some_and(|it| it.node.get_ref().needs_all_founders)
     }
 
-    /// These settings, and the file's `[tls]`, `needs_all_founders`, `max_command_bytes`, `max_divergence_duration_ms` and `read_lease_drift_ppm`
+    pub(crate) fn has_explicit_founding(&self) -> bool {
+        self.tables().is_some_and(|it| it.node.get_ref().explicit_founding)
+    }
+
+    /// These settings, and the file's `[tls]`, way of founding, `max_command_bytes`, `max_divergence_duration_ms` and `read_lease_drift_ppm`
     /// where they have the default.
     pub(crate) fn complete(&self, mut settings: Settings) -> Result<Settings, Error> {
         let Self { name, text, folder } = self;
@@ -62,6 +66,7 @@ impl Source {
         }
         let located = |wrong: Wrong| wrong.located(name, text);
         settings.needs_all_founders |= self.needs_all_founders();
+        settings.explicit_founding |= self.has_explicit_founding();
         if settings.identity.is_none() {
             settings.identity = identity_in(text, folder).map_err(located)?;
         }

@@ -1,5 +1,5 @@
 //! Lets a node go on by itself when it must be recovered anew: a hybrid node whose members have changed, and a node with many groups
-//! that takes the place of another one or must be checked by the others.
+//! that takes the place of another one or must be checked by the others, and a founder that is told to begin.
 //!
 //! The node ends as it would for good: it completes its writes, closes its connections and frees its data folder. Then a job recovers
 //! it. The runtime keeps its listeners, and the server counts its connections on. So the runtime notices nothing.
@@ -13,6 +13,9 @@ use crate::logging::{Level, Line};
 use crate::start::{StartError, lasting::Lasting as _};
 use quorate::time::Now;
 use std::any::Any;
+
+/// Why a founder that has waited ends.
+pub(super) const FOUNDED: &str = "the operator has founded the group, so this node begins";
 
 /// What a node passes on to its next run, beside its data folder.
 pub(super) type Leftover = Option<Box<dyn Any + Send>>;
@@ -31,7 +34,7 @@ pub(super) struct Renewal {
 
 /// Whether a node ends only to be recovered anew.
 pub(super) fn goes_on(why: &Stopped) -> bool {
-    [MEMBERS_CHANGED, HAS_MOVED].contains(&why.0.as_str())
+    [MEMBERS_CHANGED, HAS_MOVED, FOUNDED].contains(&why.0.as_str())
 }
 
 impl Server {
@@ -45,7 +48,7 @@ impl Server {
             return out.push(Output::Stopped(Ok(())));
         }
         let line = match &how {
-            Err(why) if why.0 == HAS_MOVED => HAS_MOVED,
+            Err(why) if why.0 != MEMBERS_CHANGED => &why.0,
             _ => {
                 "the members of the group have changed; this node recovers itself with the new ones"
             }
@@ -65,7 +68,7 @@ impl Server {
             Ok(_) if self.renewal.is_stopped => self.phase = Phase::Ends(Ok(())),
             Ok(mut next) => {
                 next.io.now = self.io.now;
-                next.learner = self.learner.take();
+                next.learner = next.learner.or(self.learner.take());
                 next.io.links.count_on_from(&self.io.links);
                 next.io.connections.accept_as(&self.io.connections);
                 next.io.outputs.splice(..0, self.io.outputs.drain(..));

@@ -4,6 +4,7 @@ pub use crate::group::cluster::settings::{LIMITS, Settings};
 
 use crate::clock::random;
 use crate::config::cluster::Config;
+use crate::config::founders::NEEDS_SERVER;
 use crate::disk::folder::{self, Folder, Identity};
 use crate::disk::log::{self, Options};
 use crate::disk::origin::IF_NEWEST;
@@ -65,6 +66,9 @@ pub fn open<S: Service>(
     state: impl Fn() -> S + Send + 'static,
 ) -> Result<Opened<S>, OpenError> {
     refuse_tls(config)?;
+    if config.explicit_founding {
+        return Err(OpenError::Groups(NEEDS_SERVER.to_owned()));
+    }
     open_in(&Os, (config, false), state, |line| line.log())
 }
 

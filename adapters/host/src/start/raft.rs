@@ -59,7 +59,7 @@ pub(crate) fn open<S: Service, P: Platform>(
         (config, &raft.config().limits, store.book()),
         (raft.config().since, raft.config().boot),
         (raft.term(), raft.log().last()),
-        settings.needs_all_founders,
+        settings.needs_all_founders || settings.explicit_founding,
     );
     record.look_for(Rivals::of(config, &replica, store.book()));
     if is_copy {

@@ -328,6 +328,7 @@ impl Store {
             | Record::CopyAccepted
             | Record::Evidence(..)
             | Record::Shapes(_)
+            | Record::Prepared
             | Record::Promised(_) => {}
         }
     }

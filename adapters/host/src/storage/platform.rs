@@ -249,6 +249,12 @@ pub(crate) fn read_if_present(
     disk.list()?.iter().any(|it| it == name).then(|| read_file(disk, name, most)).transpose()
 }
 
+/// Durably creates a file whose name is all that it says.
+pub(crate) fn create_empty_file(disk: &impl Disk, name: &str) -> Result<(), disk::Error> {
+    disk.sync(&disk.create(name, 0)?)?;
+    disk.sync_folder()
+}
+
 /// Replaces a file durably. A crash may leave the `draft`, which the next call replaces.
 pub(crate) fn replace_file(
     disk: &impl Disk,

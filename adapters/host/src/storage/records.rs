@@ -1,9 +1,10 @@
 //! The small files of a data folder, which a running node writes beside its logs.
 
-use super::platform::{Os, Platform, replace_file};
+use super::platform::{Os, Platform, create_empty_file, replace_file};
 use super::small_value::{self, HELD_BACK, MEMBERS, PROMISED};
 use super::store::DiskFailed;
 use super::{clock_file, evidence, group_file, shape_file};
+use crate::disk::folder::PREPARED;
 use crate::disk::{self, Disk as _};
 use crate::logging::Line;
 use crate::service::application::shape::Stored;
@@ -31,6 +32,8 @@ pub(crate) enum Record {
     Last(Vec<u8>),
     /// The data folder is no copy any more.
     CopyAccepted,
+    /// The file [`PREPARED`].
+    Prepared,
     /// Removes the file [`NEW`].
     Joined,
     /// A message that another member has signed.
@@ -79,6 +82,8 @@ impl<P: Platform> Records<P> {
             // No peer relies on these.
             Record::Progress(bytes) | Record::Last(bytes) => drop(group_file::write(disk, &bytes)),
             Record::CopyAccepted => platform.accept_copy(folder),
+            Record::Prepared => create_empty_file(disk, PREPARED)
+                .map_err(|error| failed("the record of the founding", &error))?,
             Record::Joined => remove(NEW).map_err(|error| DiskFailed(error.to_string()))?,
             // After a failure the member gets another message when one of the two starts again.
             Record::Seen(from, bytes) => {

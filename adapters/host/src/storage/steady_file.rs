@@ -4,7 +4,7 @@
 //! timestamps from wall clocks, so a member that was upgraded from one does the same until the raise. A member with this file never does.
 //! Without the file, a step of the wall clocks could make a new group grant a lease twice.
 
-use super::platform::Platform;
+use super::platform::{Platform, create_empty_file};
 use crate::disk::{self, Disk};
 use std::path::Path;
 
@@ -22,8 +22,7 @@ pub(crate) fn open(
 /// The same for a folder that is open.
 pub(crate) fn open_on(folder: &impl Disk, is_new: bool) -> Result<bool, disk::Error> {
     if is_new {
-        folder.sync(&folder.create(FILE, 0)?)?;
-        folder.sync_folder()?;
+        create_empty_file(folder, FILE)?;
     }
     Ok(folder.list()?.iter().any(|it| it == FILE))
 }

@@ -6,6 +6,7 @@ pub(crate) mod census;
 pub(crate) mod connect;
 pub mod degraded;
 pub mod diagnostics;
+pub(crate) mod founding;
 pub mod frame;
 pub(crate) mod generation;
 pub mod inbox;

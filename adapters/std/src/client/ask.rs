@@ -4,10 +4,12 @@ use crate::client::connect::{Steps, tcp};
 use crate::client::{Failure, download, exchange, inquire};
 use quorate::id::{GroupId, NodeId, Slot};
 use quorate_host::__private::AdminRequestExt as _;
+use quorate_host::__private::founding::{self, Founding};
 use quorate_host::client::admin::{self, AdminRequest, Next, left_in, members_in};
 use quorate_host::client::backup::Download;
 use quorate_host::client::join::{Joining, NotJoined};
 use quorate_host::client::session::{KnownGroup, request, status_in};
+use quorate_host::config::ServerConfig;
 use quorate_host::start::certified::Refusal;
 use quorate_host::storage::backup::Backup;
 use quorate_host::tls::Identity;
@@ -279,6 +281,31 @@ impl Asker {
     ) -> Result<(), Failure> {
         let members = self.members(nodes, group, timeout)?;
         left_in(&self.run(admin::transfer(nodes, &members, node, timeout)?, group)?)
+    }
+
+    /// Founds a group or a cluster whose founders [wait for that](quorate_host::config::NodeSetup::explicit_founding). `config` is that of any
+    /// founder. Call this when an operator asks for it, and never at each start. It returns once all founders have begun.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if the group exists. [`Failure::NoAnswer`] if a founder is silent; a later call completes this one.
+    pub fn found(&self, config: &ServerConfig, timeout: Duration) -> Result<(), Failure> {
+        let mut act = Founding::new(config, timeout)?;
+        let group = act.group();
+        let began = Instant::now();
+        loop {
+            match act.next(began.elapsed()) {
+                founding::Next::Ask { address, number, within } => {
+                    act.hear(self.ask(
+                        &address,
+                        group,
+                        within,
+                        diagnostics::request_under(number, group),
+                    ));
+                }
+                founding::Next::Wait(pause) => thread::sleep(pause),
+                founding::Next::Done(outcome) => return outcome,
+            }
+        }
     }
 
     /// Joins a group: gets a slot for a node that has none yet. Then the node can be started.

@@ -4,12 +4,13 @@ use crate::client::blocking::JOBS;
 use crate::client::stream::{Connection, connect, greet};
 use quorate::id::GroupId;
 use quorate_host::__private::AdminRequestExt as _;
+use quorate_host::__private::founding::{self, Founding};
 use quorate_host::client::admin::{self, AdminRequest, Next};
 use quorate_host::client::join::{Joining, NotJoined};
 use quorate_host::client::session::{
     Failure, Heard, KnownGroup, Trouble, answer_to, request, status_in,
 };
-use quorate_host::config::Config;
+use quorate_host::config::{Config, ServerConfig};
 use quorate_host::tls::{Identity, any_node};
 use quorate_host::wire::inbox::Inbox;
 use quorate_host::wire::introduction::{Answer, Description, FirstFrame};
@@ -73,6 +74,35 @@ impl Asker {
         within: Duration,
     ) -> Result<Vec<Member>, Failure> {
         admin::members_in(self.run(admin::members(nodes, within), group).await?)
+    }
+
+    /// Founds a group or a cluster whose founders [wait for that](quorate_host::config::NodeSetup::explicit_founding). `config` is that of any
+    /// founder. Call this when an operator asks for it, and never at each start. It returns once all founders have begun.
+    ///
+    /// # Errors
+    /// [`Failure::Refused`] if the group exists. [`Failure::NoAnswer`] if a founder is silent; a later call completes this one.
+    pub async fn found(&self, config: &ServerConfig, within: Duration) -> Result<(), Failure> {
+        let mut act = Founding::new(config, within)?;
+        let group = act.group();
+        let began = Instant::now();
+        loop {
+            match act.next(began.elapsed()) {
+                founding::Next::Ask { address, number, within } => {
+                    let steps = Steps::once(within, self.longest)?;
+                    act.hear(
+                        self.exchange(
+                            &address,
+                            group,
+                            steps,
+                            diagnostics::request_under(number, group),
+                        )
+                        .await,
+                    );
+                }
+                founding::Next::Wait(pause) => sleep(pause).await,
+                founding::Next::Done(outcome) => return outcome,
+            }
+        }
     }
 
     /// Joins a group, unless the node has a slot there already.

@@ -55,16 +55,20 @@ impl Contact {
     /// [`ConfigError`], if no node could start with these settings.
     pub fn of_group(group: &GroupSetup, identity: Option<Identity>) -> Result<Self, ConfigError> {
         let (nodes, id, config) = group.for_clients()?;
-        let it = Self { has_node: false, ..Self::new(nodes, id, identity) };
-        Ok(match config {
-            ServerConfig::Raft(..) => it,
-            ServerConfig::Hybrid(config, _) => Self { hybrid: Some(*config), ..it },
-            ServerConfig::Council(config, _) => Self { council: Some(config), ..it },
-            ServerConfig::Cluster(_) => Self { is_cluster: true, ..it },
+        Ok(Self { has_node: false, ..Self::new(nodes, id, identity) }.of_kind(config))
+    }
+
+    /// The same with what clients need of this kind of node.
+    pub(crate) fn of_kind(self, config: ServerConfig) -> Self {
+        match config {
+            ServerConfig::Raft(..) => self,
+            ServerConfig::Hybrid(config, _) => Self { hybrid: Some(*config), ..self },
+            ServerConfig::Council(config, _) => Self { council: Some(config), ..self },
+            ServerConfig::Cluster(_) => Self { is_cluster: true, ..self },
             ServerConfig::HybridCluster(config, _) => {
-                Self { is_cluster: true, hybrid_cluster: Some(*config), ..it }
+                Self { is_cluster: true, hybrid_cluster: Some(*config), ..self }
             }
-        })
+        }
     }
 
     pub(crate) fn of(

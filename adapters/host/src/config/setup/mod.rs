@@ -240,6 +240,12 @@ impl NodeSetup {
         self
     }
 
+    /// Lets this founder [wait for the founding](Settings::explicit_founding) while its data folder is empty.
+    pub const fn explicit_founding(mut self) -> Self {
+        self.settings.explicit_founding = true;
+        self
+    }
+
     /// The address to listen on, as `HOST:PORT`. The default is the node's address as a member.
     pub fn listen(mut self, address: impl Into<String>) -> Self {
         self.listen = Some(address.into());
@@ -365,6 +371,7 @@ impl NodeSetup {
             zone: self.zone.clone().map(given),
             data: given(self.data.clone()),
             needs_all_founders: self.settings.needs_all_founders,
+            explicit_founding: self.settings.explicit_founding,
         };
         let timeout = || GroupsTable {
             election_timeout_ms: group.election_timeout_ms.take(),

@@ -86,6 +86,8 @@ pub(crate) const NEXT: &str = "next";
 pub(crate) const ARRIVING: &str = "arriving";
 /// The folder that a new file system has in its root.
 const LOST: &str = "lost+found";
+/// The empty file of a founder that an explicit founding has chosen.
+pub(crate) const PREPARED: &str = "prepared";
 
 /// The former name of [`Membership`].
 #[deprecated(note = "renamed to `Membership`")]
@@ -360,8 +362,8 @@ impl<D: Disk> Folder<D> {
     }
 }
 
-fn is_ours_or_empty(name: &str) -> bool {
-    [LOCK, TEMPORARY, LOST, "next.tmp"].contains(&name)
+pub(crate) fn is_ours_or_empty(name: &str) -> bool {
+    [LOCK, TEMPORARY, LOST, PREPARED, "next.tmp"].contains(&name)
 }
 
 /// Checks that a folder is empty or does not exist, but for what an interrupted attempt to use it can leave.

@@ -22,7 +22,7 @@ impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
         let data = shape_file::folder_of(&config).to_owned();
         let sightings = Arc::default();
         let state = Hosted::maker(&sightings);
-        let builder = match config {
+        let builder = match config.clone() {
             ServerConfig::Raft(..) => return Self::raft_application(config),
             ServerConfig::Hybrid(it, mut settings) => {
                 Self::renewing(move |choices, platform, now| {
@@ -48,7 +48,7 @@ impl<A: Application, P: Platform> Builder<Hosted<A>, P> {
             })
             .mergeable(),
         };
-        builder.guarding(data, sightings)
+        builder.guarding(data, sightings).founded_as(config)
     }
 
     /// As [`application`](Self::application), for a single Raft group only. Your crate then compiles one kind of node instead of five.

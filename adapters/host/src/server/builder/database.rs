@@ -41,6 +41,7 @@ impl<D: Database, P: Platform> Builder<Served<D>, P> {
         config: ServerConfig,
         open: impl FnOnce(&Path) -> Result<D, Error> + Send + 'static,
     ) -> Self {
+        let whole = config.clone();
         let refusal = match config {
             ServerConfig::Raft(config, settings) => {
                 let data = config.node.data.clone();
@@ -49,7 +50,8 @@ impl<D: Database, P: Platform> Builder<Served<D>, P> {
                 return Self::new(move |choices, platform, now| {
                     single(choices, platform, now, (&config, settings), open, shown)
                 })
-                .guarding(data, sightings);
+                .guarding(data, sightings)
+                .founded_as(whole);
             }
             ServerConfig::Cluster(_) => {
                 "a cluster has a database for each group; use `Builder::databases`"
@@ -66,6 +68,7 @@ impl<D: Database, P: Platform> Builder<Served<D>, P> {
         config: ServerConfig,
         open: impl Fn(GroupId, &Path) -> Result<D, Error> + Send + Sync + 'static,
     ) -> Self {
+        let whole = config.clone();
         let refusal = match config {
             ServerConfig::Cluster(mut config) => {
                 let open: Open<D> = Arc::new(open);
@@ -77,7 +80,8 @@ impl<D: Database, P: Platform> Builder<Served<D>, P> {
                     config.accept_copy = false;
                     opened
                 })
-                .guarding(data, sightings);
+                .guarding(data, sightings)
+                .founded_as(whole);
             }
             ServerConfig::Raft(..) => "a single group has one database; use `Builder::database`",
             _ => NOT_AMONG_LIARS,

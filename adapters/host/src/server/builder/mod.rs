@@ -3,6 +3,7 @@
 mod application;
 mod cluster;
 mod database;
+mod founding;
 mod hybrid_cluster;
 mod raft;
 
@@ -18,9 +19,10 @@ use super::kind::newcomer::Newcomer;
 use super::renewal::Renewal;
 use super::{ConnectionId, Io, Listener, Phase, Server};
 use crate::client::group::Contact;
+use crate::client::session::KnownGroup;
 use crate::clock::Pulse;
 use crate::config::settings::Settings;
-use crate::config::{self, Config};
+use crate::config::{self, Config, ServerConfig};
 use crate::disk::{self, log::Options};
 use crate::group::council;
 use crate::group::degraded::{Degradable, DocumentMerges, Merger, Merges, Merging};
@@ -76,6 +78,8 @@ type Open<S, P> = Box<dyn FnOnce(Choices<S, P>, &P, Now) -> Opened + Send>;
 pub struct Builder<S: Service, P = Os> {
     open: Open<S, P>,
     choices: Choices<S, P>,
+    /// Set for the kinds of node that may wait for a founding.
+    config: Option<Box<ServerConfig>>,
 }
 
 /// What the methods of the builder have added.
@@ -95,6 +99,8 @@ struct Choices<S: Service, P> {
     transfer_rate: Option<std::num::NonZeroU64>,
     /// Set if the state measures time.
     boot: Option<Boot>,
+    /// What the clients in the process of a Raft node know of its group.
+    known: KnownGroup,
 }
 
 impl<S: Service, P> fmt::Debug for Builder<S, P> {
@@ -138,8 +144,9 @@ impl<S: Service, P: Platform> Builder<S, P> {
             through: Vec::new(),
             transfer_rate: None,
             boot: None,
+            known: KnownGroup::of_own_node(),
         };
-        Self { open: Box::new(open), choices }
+        Self { open: Box::new(open), choices, config: None }
     }
 
     /// A node that [goes on](super::renewal) by itself. `open` recovers it for each run.
@@ -150,9 +157,11 @@ impl<S: Service, P: Platform> Builder<S, P> {
     /// A node of a group that tolerates crashes. If `config` was read from a file with `[tls]`, the node has that certificate.
     #[must_use]
     pub fn raft(config: Config, settings: Settings, state: S) -> Self {
+        let whole = ServerConfig::Raft(config.clone(), settings.clone());
         Self::new(move |choices, platform, now| {
             raft::open(choices, platform, now, (&config, settings), state)
         })
+        .founded_as(whole)
     }
 
     /// A node of a group that tolerates lying members: Raft orders its normal commands, and PBFT its critical ones. When the members
@@ -162,9 +171,11 @@ impl<S: Service, P: Platform> Builder<S, P> {
     where
         S::Command: Codec,
     {
+        let whole = ServerConfig::Hybrid(Box::new(config.clone()), settings.clone());
         Self::new(move |choices, platform, now| {
             hybrid(choices, platform, now, (config, settings), state)
         })
+        .founded_as(whole)
     }
 
     /// A member of a group with PBFT alone. Of the settings it uses the identity, the keys, the policy for the rules number, the pulse and
@@ -184,9 +195,11 @@ impl<S: Service, P: Platform> Builder<S, P> {
         config: config::cluster::Config,
         state: impl Fn() -> S + Send + 'static,
     ) -> Self {
+        let whole = ServerConfig::Cluster(config.clone());
         Self::new(move |choices, platform, now| {
             cluster::open(choices, platform, now, &config, state)
         })
+        .founded_as(whole)
     }
 
     /// A node with many groups, each with Raft and PBFT. `state` makes the state of each new group, and must be the same on all nodes.
@@ -200,9 +213,11 @@ impl<S: Service, P: Platform> Builder<S, P> {
     where
         S::Command: Codec,
     {
+        let whole = ServerConfig::HybridCluster(Box::new(config.clone()), settings.clone());
         Self::new(move |choices, platform, now| {
             hybrid_cluster::open(choices, platform, now, (config, settings), Box::new(state))
         })
+        .founded_as(whole)
     }
 
     /// Makes a node with many hybrid groups lie, for demonstrations and tests.
@@ -268,7 +283,11 @@ impl<S: Service, P: Platform> Builder<S, P> {
     /// [`StartError`].
     pub fn open_on(self, platform: &P, now: Now) -> Result<(Server, Vec<Listener>), StartError> {
         let boot = S::MEASURES_TIME.then(|| Boot::of(platform, now)).flatten();
-        (self.open)(Choices { boot, ..self.choices }, platform, now)
+        let choices = Choices { boot, ..self.choices };
+        match self.config {
+            Some(config) => founding::open(&config, self.open, choices, platform, now),
+            None => (self.open)(choices, platform, now),
+        }
     }
 }
 
@@ -304,6 +323,7 @@ fn renewing<S: Service, P: Platform>(
         accepted: hybrid::AllAccepted::new(),
         member: None,
         through: Vec::new(),
+        known: choices.known.clone(),
         ..choices
     };
     let (mut server, listeners) = open(choices, platform, now)?;
@@ -541,6 +561,10 @@ fn council<S: Service, P: Platform>(
 ) -> Opened {
     choices.check(false, false)?;
     refuse_read_lease(&settings)?;
+    if settings.explicit_founding {
+        let what = "the members of a council never change, so it needs no founding; leave out `explicit_founding`";
+        return Err(StartError::Unsupported(what));
+    }
     if settings.max_command_bytes.is_some() {
         let what = "all requests to a council are signed, and have a fixed limit of 15900 bytes; leave out `max_command_bytes`";
         return Err(StartError::Unsupported(what));

@@ -2,7 +2,6 @@
 
 use super::{Choices, Opened, command_limit, io, server, unusable};
 use crate::client::group::Contact;
-use crate::client::session::KnownGroup;
 use crate::config::Config;
 use crate::config::settings::Settings;
 use crate::disk::log::Options;
@@ -79,7 +78,7 @@ pub(super) fn open_with<S: Service, P: Platform, M: Working<S>>(
     let inner = machine(inner, book.me().incarnation.number()).map_err(StartError::Open)?;
     let core = Degradable { inner, alone: alone.transpose().map_err(StartError::Open)? };
     let contact = Contact {
-        known: KnownGroup::of_own_node(),
+        known: choices.known,
         ..Contact::of(&book, &config.node, group, identity.cloned())
     };
     let driver = Driver::new(config, core, book).recorded_by(choices.recorder).with_syncs(syncs);

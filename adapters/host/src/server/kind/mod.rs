@@ -7,6 +7,7 @@ pub(super) mod hybrid_cluster;
 pub(super) mod newcomer;
 pub(super) mod raft;
 mod search;
+pub(super) mod unfounded;
 
 use super::Io;
 use super::connections::Peer;
@@ -16,8 +17,10 @@ use super::io::ConnectionId;
 use super::renewal::Leftover;
 use crate::group::Stopped;
 use crate::group::council::TakeStatus;
-use crate::wire::frame::Frames;
-use quorate::id::GroupId;
+use crate::wire::frame::{self, Frames};
+use crate::wire::introduction::FirstFrame;
+use crate::wire::protocol::Welcome;
+use quorate::id::{GroupId, NodeId};
 use quorate::raft::Raft;
 use quorate::time::Instant;
 use std::any::Any;
@@ -32,6 +35,23 @@ pub(super) enum Event {
     Verified(Box<dyn Any + Send>),
     Status(TakeStatus),
     Stop,
+}
+
+/// Answers the first frame on a node that is no member yet. `None` unless the frame is that of a client with room.
+fn welcome_client(
+    io: &mut Io,
+    id: ConnectionId,
+    group: GroupId,
+    node: NodeId,
+    body: &[u8],
+) -> Option<()> {
+    let first = frame::decode(body).ok().filter(|it| matches!(it, FirstFrame::Client))?;
+    let guest = io.connections.guest(id);
+    guest.check(group, &first).ok()?;
+    let role = guest.role(group);
+    io.identify(id, Peer::Client(role)).then_some(())?;
+    io.answer(id, group, &Welcome::Here { node });
+    Some(())
 }
 
 /// One kind of node.

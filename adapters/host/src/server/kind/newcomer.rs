@@ -3,7 +3,7 @@
 //! It tells the operator that it runs, because it counts for the quorum from the moment it is added.
 
 use super::search::Searching;
-use super::{Event, Node};
+use super::{Event, Node, welcome_client};
 use crate::config::hybrid::Config;
 use crate::group::Stopped;
 use crate::group::hybrid::{MEMBERS_CHANGED, Search};
@@ -16,8 +16,7 @@ use crate::server::renewal::Leftover;
 use crate::service::Service;
 use crate::wire::diagnostics::WAITING;
 use crate::wire::frame::{self, Kind};
-use crate::wire::introduction::FirstFrame;
-use crate::wire::protocol::{Ask, Reply, ReplyBody, Request, Welcome};
+use crate::wire::protocol::{Ask, Reply, ReplyBody, Request};
 use quorate::codec::Codec;
 use quorate::id::{GroupId, NodeId};
 use quorate::raft::Raft;
@@ -72,13 +71,7 @@ impl<S: Service<Command: Codec>> Newcomer<S> {
     /// Answers a frame on the port for clients. `None` ends the connection.
     fn answer(&self, io: &mut Io, (id, peer): (ConnectionId, Peer), body: &[u8]) -> Option<()> {
         if matches!(peer, Peer::Stranger) {
-            let first = frame::decode(body).ok().filter(|it| matches!(it, FirstFrame::Client))?;
-            let guest = io.connections.guest(id);
-            guest.check(self.group, &first).ok()?;
-            let role = guest.role(self.group);
-            io.identify(id, Peer::Client(role)).then_some(())?;
-            io.answer(id, self.group, &Welcome::Here { node: NodeId::new(self.id) });
-            return Some(());
+            return welcome_client(io, id, self.group, NodeId::new(self.id), body);
         }
         let Request::<S::Command, S::Query> { number, ask } = frame::decode(body).ok()?;
         let body = match ask {

@@ -4,7 +4,7 @@ use crate::config::hybrid::Config;
 use crate::disk::folder::IDENTITY;
 use crate::disk::{self, Disk as _};
 use crate::group::hybrid::StartError;
-use crate::storage::platform::Platform;
+use crate::storage::platform::{Platform, create_empty_file};
 use crate::storage::records::NEW;
 use crate::storage::store::OpenError;
 
@@ -32,7 +32,5 @@ pub(super) fn is_new(platform: &impl Platform, config: &Config) -> Result<bool, 
     if folders.into_iter().any(|it| platform.has(&it.join("log")).unwrap_or(false)) {
         return Err(StartError::LostLog(node.clone()));
     }
-    let marked =
-        disk.create(NEW, 0).and_then(|it| disk.sync(&it)).and_then(|()| disk.sync_folder());
-    marked.map(|()| true).map_err(failed)
+    create_empty_file(&disk, NEW).map(|()| true).map_err(failed)
 }

@@ -5,6 +5,7 @@ mod holders;
 
 use super::restored::First;
 use crate::clock::random;
+use crate::config::founders::NEEDS_SERVER;
 use crate::config::hybrid::Config;
 use crate::config::settings::Settings;
 use crate::disk::{Disk, RealDisk};
@@ -143,6 +144,9 @@ pub fn open_with<S: Service<Command: Codec>>(
     state: S,
     now: Now,
 ) -> Result<Opened<S>, StartError> {
+    if settings.explicit_founding || config.source.has_explicit_founding() {
+        return Err(StartError::Node(store::OpenError::Groups(NEEDS_SERVER.to_owned())));
+    }
     let records = Outbox::Folder(config.council.data.clone());
     open_on(&Os, config, (settings.accept_copy, records), state, (now, &ClockWatch::default()))
 }

@@ -45,6 +45,7 @@ pub fn open_recorded<S: Service>(
     now: Now,
     recorder: Option<&mut Recorder>,
 ) -> Result<(Replica<S>, Store), OpenError> {
+    refuse_explicit_founding(config, false)?;
     if let Some(file) = Source::of(config).and_then(|it| it.tables()) {
         let lines = unused::in_plain_group(&file, &config.node.data);
         for line in lines.into_iter().chain(unused::without_settings(&file)) {
@@ -65,8 +66,16 @@ pub fn open_with<S: Service>(
     now: Now,
     recorder: Option<&mut Recorder>,
 ) -> Result<(Replica<S>, Store), OpenError> {
+    refuse_explicit_founding(config, settings.explicit_founding)?;
     let disks = disks_of(&Os, config, Some(settings.state))?;
     open_to_run(config, (disks, settings.accept_copy), state, now, recorder)
+}
+
+fn refuse_explicit_founding(config: &Config, is_set: bool) -> Result<(), OpenError> {
+    if is_set || Source::of(config).is_some_and(|it| it.has_explicit_founding()) {
+        return Err(OpenError::Groups(crate::config::founders::NEEDS_SERVER.to_owned()));
+    }
+    Ok(())
 }
 
 /// Like [`open_on`], with the checks that need a real folder and a real clock.
