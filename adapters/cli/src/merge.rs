@@ -7,7 +7,7 @@ use crate::verdict::{Failure, Verdict};
 use quorate::data::Response;
 use quorate::id::GroupId;
 use quorate::lease::Table;
-use quorate_host::config::{Config, cluster, settings};
+use quorate_host::config::{Config, cluster, hybrid, settings};
 use quorate_host::logging::tell;
 use quorate_host::service::Service;
 use quorate_host::service::data::Beside;
@@ -28,35 +28,24 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// Merges the changes of the node with this configuration file.
 pub(crate) fn run(file: &Path, group: &Group) -> Verdict {
     let usage = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
-    if let Some(config) = crate::files::hybrid_cluster(file)? {
-        let empty = Beside::new(lease::custody([]).map_err(|error| usage(&error))?);
-        let identity = group
-            .identity
-            .clone()
-            .or(settings::load(file).map_err(|error| usage(&error))?.1.identity);
-        let all = in_hybrid_cluster(&config, &empty)?;
-        return merge_all(
-            (file, &config.directory.node),
-            &all,
-            &Group { identity, ..group.clone() },
-            &empty,
-        );
-    }
-    if quorate_host::config::hybrid::Config::load(file).map_err(|error| usage(&error))?.is_some() {
-        return Err(Failure::Usage(format!(
-            "{}: a group with `tolerates = \"byzantine\"` merges only the changes of its members; start the node while it is one",
-            file.display()
-        )));
-    }
     let (config, settings) = settings::load(file).map_err(|error| usage(&error))?;
+    let group = &Group { identity: group.identity.clone().or(settings.identity), ..group.clone() };
+    let among_liars = Beside::new(lease::custody([]).map_err(|error| usage(&error))?);
+    if let Some(config) = crate::files::hybrid_cluster(file)? {
+        let all = in_hybrid_cluster(&config, &among_liars)?;
+        return merge_all((file, &config.directory.node), &all, group, &among_liars, true);
+    }
     if !is_of_cluster(file) && config.group.id != group.number {
         let own = config.group.id;
         return Err(Failure::Usage(format!(
             "the node's changes belong to group {own}; add --group {own}"
         )));
     }
-    let group = Group { identity: group.identity.clone().or(settings.identity), ..group.clone() };
-    merge_all((file, &config), &open(file, &config)?, &group, &Beside::new(lease::table()))
+    if let Some(config) = hybrid::Config::load(file).map_err(|error| usage(&error))? {
+        let all = Vec::from_iter(Unmerged::open(&config.node)?);
+        return merge_all((file, &config.node), &all, group, &among_liars, true);
+    }
+    merge_all((file, &config), &open(file, &config)?, group, &Beside::new(lease::table()), false)
 }
 
 fn merge_all<S: Service + Clone>(
@@ -64,6 +53,7 @@ fn merge_all<S: Service + Clone>(
     all: &[Unmerged<Beside<S>>],
     group: &Group,
     empty: &Beside<S>,
+    is_hybrid: bool,
 ) -> Verdict {
     if all.is_empty() {
         return show(&format!(
@@ -72,7 +62,6 @@ fn merge_all<S: Service + Clone>(
         ));
     }
     // One group that has no quorum, or was removed, must not keep the changes of the others.
-    let is_hybrid = matches!(crate::files::hybrid_cluster(file), Ok(Some(_)));
     let merge_one = |it: &Unmerged<_>| {
         let merged =
             merge(it, &Group { number: it.group(), ..group.clone() }, empty.clone(), is_hybrid);

@@ -39,3 +39,22 @@ fn a_restarted_node_answers_alone_and_the_group_merges_its_change() {
     await_some("the merge", || (group.ask("data show visits").out == "count: 5\n").then_some(()));
     group.decide("lease acquire more --holder ann --for 1h").done();
 }
+
+#[test]
+fn the_change_of_a_node_that_was_replaced_is_handed_in() {
+    let mut group = hybrid(4).start();
+    await_clients(&group);
+    group.ask("data add visits 1").done();
+    await_saved(&group);
+    group.kill_all();
+    group.start(14);
+    assert_eq!(group.ask(&format!("data add visits 2 {AT_ONCE}")).out, "3\n");
+    group.kill(14);
+    [11, 12, 13].into_iter().for_each(|id| group.start(id));
+    let new = group.add();
+    group.write_file(new, &[11, 12, 13, 14, new]);
+    group.start_joining(new, &[11]);
+    group.operate(&format!("node replace 14 {new} --config node{new}.toml")).done();
+    assert!(group.ask("data merge --config node14.toml").done().contains("has merged"));
+    assert_eq!(group.ask("data show visits").out, "count: 3\n");
+}
