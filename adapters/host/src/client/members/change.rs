@@ -30,7 +30,7 @@ pub struct MemberChange {
     /// `None` if the node is removed.
     new: Option<NewMember>,
     /// A member that leaves in the step that adds the node. The group then needs no larger quorum in between.
-    pub(super) replaces: Option<NodeId>,
+    pub(crate) replaces: Option<NodeId>,
     /// How many questions for the rules number were asked, the highest answer, and the number that the request needs.
     questions: usize,
     rules: Option<u8>,

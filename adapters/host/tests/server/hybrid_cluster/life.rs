@@ -165,3 +165,23 @@ fn nodes_that_were_down_during_a_step_of_the_clocks_give_no_lease_twice() {
     world.kill(2);
     assert!(!world.acquires(BOB, 1));
 }
+
+#[test]
+fn the_directory_outlives_a_successor_that_dies_during_the_replacement() {
+    let mut world = with_groups(4, 4, 2);
+    world.pass(3_000); // The directory gets rules 7.
+    world.kill(4);
+    join(&mut world, 5, 1);
+    let mut client = world.signing_client(OPERATOR, 5);
+    let mut wires = Wires::default();
+    let mut line = Interrupted(Line(&mut world, &mut wires));
+    let replace =
+        || Operator::new(&mut client, &mut line, WITHIN).replace_node(node(4), node(5), &mut drop);
+    assert!(catch_unwind(AssertUnwindSafe(replace)).is_err());
+    world.kill(5);
+    join(&mut world, 6, 1);
+    assert!(world.operate(6, |it| it.cancel_moves()).is_ok());
+    assert_eq!(world.operate(6, |it| it.replace_node(node(5), node(6), &mut drop)), Ok(2));
+    world.kill(3);
+    assert!(world.acquires(ANN, 1) && world.acquires(ANN, 2));
+}

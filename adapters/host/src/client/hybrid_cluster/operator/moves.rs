@@ -21,7 +21,7 @@ const MERGING: Span = Span::secs(3);
 const ANSWER: Span = Span::secs(5);
 
 /// In how many surveys a node must be silent before the shares are left as they are. The plan moves nothing in its groups.
-const SURVEYS: u32 = 3;
+pub(super) const SURVEYS: u32 = 3;
 
 /// The node that must give up its replicas, and the one that must get some.
 #[derive(Clone, Copy)]
@@ -115,7 +115,10 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
             };
             directory.groups.iter().filter(has_one).map(|it| *it.0)
         };
-        let (left, mut moves) = (Vec::from_iter(on(leaving)), Vec::new());
+        // A replacement that was cut off can leave replicas on a node that is no member any more.
+        let listed: Members = directory.nodes.keys().copied().collect();
+        let left = Vec::from_iter(on(listed.minus(nodes.staying)));
+        let mut moves = Vec::new();
         if let Some(pair) = leaving.iter().zip(new.iter()).next() {
             moves = hand_over(directory, nodes.answering, pair);
             if left.is_empty() {

@@ -1,6 +1,6 @@
 //! How the operator adds, removes and replaces nodes.
 
-use super::moves::Aim;
+use super::moves::{Aim, SURVEYS};
 use super::{Operator, PAUSE, Transport, refused};
 use crate::client::group::of_call;
 use crate::client::members::{KnownMembers, MemberChange, NewMember, Step};
@@ -57,7 +57,7 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
         node: NodeId,
         tell: &mut dyn FnMut(usize),
     ) -> Result<usize, Failure> {
-        self.admit(node)?;
+        self.admit(node, None)?;
         self.move_replicas(Aim { leaver: None, newcomer: Some(node) }, tell)
     }
 
@@ -83,12 +83,29 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
                 "node {old} is no member; `quorate cluster show` lists the nodes"
             ));
         }
-        self.admit(new)?;
+        // With a silent node and a new one, the directory would need all others for its quorum. One that runs stays until its replicas have moved.
+        let replaces = self.is_silent(old)?.then_some(old);
+        self.admit(new, replaces)?;
         self.dismiss(old, Some(new), tell)
     }
 
-    /// Makes a node a member of the directory, and waits until it takes part.
-    fn admit(&mut self, node: NodeId) -> Result<(), Failure> {
+    /// Whether a member of the directory misses several surveys.
+    fn is_silent(&mut self, node: NodeId) -> Result<bool, Failure> {
+        for _ in 0..SURVEYS {
+            let (directory, nodes) = self.survey()?;
+            if directory
+                .slots_of(Some(node))
+                .shared(nodes.staying.minus(nodes.answering))
+                .is_empty()
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Makes a node a member of the directory, and waits until it takes part. The node that it `replaces` leaves in the same step.
+    fn admit(&mut self, node: NodeId, replaces: Option<NodeId>) -> Result<(), Failure> {
         let listed =
             self.client.config.directory.node.members.iter().find(|it| it.id == node.number());
         let Some((address, port)) =
@@ -111,7 +128,9 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
                 other.id
             ));
         }
-        self.change(MemberChange::add(new))?;
+        let mut change = MemberChange::add(new);
+        change.replaces = replaces;
+        self.change(change)?;
         // The plan gives replicas only to a node that answers.
         let until = self.after(self.within);
         loop {
@@ -158,7 +177,8 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
                 "fewer than {needed} nodes would stay; add another node first, or lower `replication_factor`, to {LEAST} at least"
             ));
         }
-        let moved = if is_member {
+        let is_listed = !directory.slots_of(Some(node)).is_empty();
+        let moved = if is_listed {
             self.move_replicas(Aim { leaver: Some(node), newcomer }, tell)?
         } else {
             0
