@@ -13,7 +13,7 @@ use crate::config::cluster::NODES;
 use crate::config::hybrid_cluster::LEAST;
 use crate::config::{ServerConfig, hybrid, hybrid_cluster};
 use crate::disk::folder::StateLimits;
-use crate::group::hybrid::certified_backup::{Signers, checked};
+use crate::group::hybrid::certified_backup::{Signers, checked, revoked_in};
 use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory, Node, Response};
 use crate::group::hybrid_cluster::site::Site;
 use crate::service::Service;
@@ -24,7 +24,7 @@ use crate::storage::backup::{
 };
 use crate::storage::platform::{Os, Platform as _};
 use quorate::codec::Codec;
-use quorate::id::{GroupId, Index, Members, NodeId, Slot};
+use quorate::id::{ClientId, GroupId, Index, Members, NodeId, Slot};
 use quorate::replica::Replica;
 use quorate::rules::RulesNumber;
 use quorate::time::{Span, Wall};
@@ -185,8 +185,9 @@ impl Trust {
         at: Position,
     ) -> Result<u64, Refusal> {
         self.check_founder(new)?;
-        let backup = self.checked::<S>(GroupId::new(self.file.node.group.id), backup)?;
-        let replica = replica(new, &backup, state)?;
+        let plain = self.checked::<S>(GroupId::new(self.file.node.group.id), backup)?;
+        refuse_revoked(&revoked_in::<S>(backup, new))?;
+        let replica = replica(new, &plain, state)?;
         let at = at.for_founders(new, Reached::of(replica.applied()))?;
         let first = first(replica, (at, founders(new)), |_| ())?;
         restored::write(&Os, new, [(GroupId::new(new.node.group.id), first)].into())
@@ -296,6 +297,18 @@ impl Trust {
         }
         Ok(())
     }
+}
+
+/// A restored group takes its clients from the files of its founders.
+fn refuse_revoked(clients: &[ClientId]) -> Result<(), Refusal> {
+    if clients.is_empty() {
+        return Ok(());
+    }
+    let ids = Vec::from_iter(clients.iter().map(ClientId::to_string)).join(", ");
+    Err(Refusal(format!(
+        "the operator has revoked the keys that the file has for these clients: {ids}; delete their [[client]] tables in the files of all \
+         founders. After the restore, `quorate council client` can add them with new keys"
+    )))
 }
 
 fn about(group: GroupId, what: &str) -> Refusal {

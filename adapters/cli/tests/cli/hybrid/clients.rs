@@ -79,3 +79,21 @@ fn a_client_that_is_added_to_the_files_is_listed() {
     as_bob("lease acquire db --holder bob");
     assert!(as_bob("lease migrate db --to ann").contains("belongs to ann"));
 }
+
+#[test]
+fn a_restore_refuses_files_with_a_revoked_key() {
+    let folder = quorate_kit::processes::Folder::new(crate::program::PROGRAM);
+    let nodes = crate::init::start(&folder, 4, " --tolerates byzantine --no-tls");
+    let operator = "--config node1.toml --key keys/operator.key --timeout 30s";
+    let key = folder.run("council key keys/second.key").done();
+    folder
+        .run(&format!("council client 1 --public-key {} --holder admin {operator}", key.trim()))
+        .done();
+    folder.run("backup saved --council node1.toml --key keys/second.key --timeout 30s").done();
+    drop(nodes);
+    folder.run("init new --tolerates byzantine --no-tls").done();
+    let restore = "restore saved --trust node1.toml --config new/node1.toml";
+    assert!(folder.run(restore).failed(1).contains("for these clients: 1;"));
+    folder.shell("sed -i '/^..client..$/,/^holder/d' new/node1.toml");
+    folder.run(restore).done();
+}

@@ -11,7 +11,7 @@ use crate::signing::PublicKey;
 use crate::storage::backup::Backup;
 use crate::wire::generation::group_of;
 use quorate::codec::Codec;
-use quorate::id::{GroupId, Members};
+use quorate::id::{ClientId, GroupId, Members};
 use quorate::quorum;
 use serde::{Deserialize, Serialize};
 
@@ -49,6 +49,29 @@ impl Proof {
     }
 }
 
+/// The snapshot and the proof.
+fn split(backup: &Backup) -> Option<(&[u8], Proof)> {
+    let (rest, length) = backup.state.split_last_chunk()?;
+    let (snapshot, proof) =
+        rest.split_at_checked(rest.len().checked_sub(u32::from_le_bytes(*length) as usize)?)?;
+    Some((snapshot, postcard::from_bytes(proof).ok()?))
+}
+
+/// The clients in a file that the operator had locked out, or had given another key, at the time of a [checked] backup.
+pub(crate) fn revoked_in<S: Service<Command: Codec>>(
+    backup: &Backup,
+    file: &Config,
+) -> Vec<ClientId> {
+    let Some(rules) = split(backup).and_then(|it| it.1.signed.rules::<S>(Members::first(4))) else {
+        return Vec::new();
+    };
+    let is_revoked = |(client, key): &(ClientId, PublicKey)| {
+        let listed = rules.charter().clients().get(*client);
+        listed.is_some_and(|it| it.is_from_operator && it.key != Some(*key.bytes()))
+    };
+    file.clients().filter(is_revoked).map(|it| it.0).collect()
+}
+
 /// The backup without its proof, if correct members have certified it. Otherwise what it is, in words that follow its name.
 pub(crate) fn checked<S: Service<Command: Codec>>(
     backup: &Backup,
@@ -63,10 +86,7 @@ pub(crate) fn checked<S: Service<Command: Codec>>(
         Some(_) => {}
     }
     let read = || {
-        let (rest, length) = backup.state.split_last_chunk()?;
-        let (snapshot, proof) =
-            rest.split_at_checked(rest.len().checked_sub(u32::from_le_bytes(*length) as usize)?)?;
-        let Proof { generation, signed } = postcard::from_bytes(proof).ok()?;
+        let (snapshot, Proof { generation, signed }) = split(backup)?;
         signed.rules::<S>(Members::first(4))?.charter().certifies(snapshot).then_some(())?;
         let (from, settings) =
             ((group, backup.node), (backup.replication_factor, backup.election_timeout_ms));
