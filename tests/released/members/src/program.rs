@@ -4,6 +4,7 @@ use super::HAS_BONUS;
 use super::library::codec::{Codec, Malformed, NoRoom, Sink, decode_all, digest};
 use super::library::crdt::{Delta, Document};
 use super::library::group::Mergeable;
+use super::library::hlc::Stamp;
 use super::library::id::{ClientId, GroupId, NodeId};
 use super::library::limits::{Limits, SERVER};
 use super::library::member::client::{self, Outcome, Request};
@@ -18,6 +19,8 @@ use crate::world::{AnyClient, AnyMember, Class, Effect, Ended, Happening, Kind, 
 struct Book {
     marks: Vec<u64>,
     likes: Document<String, ()>,
+    /// The timestamps of the grants, in ms.
+    grants: Vec<u64>,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -39,6 +42,7 @@ impl Codec for Command {
             0 => Kind::Mark,
             1 => Kind::Like,
             2 if HAS_BONUS => Kind::Bonus,
+            3 => Kind::Grant,
             99 => return Codec::decode(bytes).map(Self::Merge),
             _ => return Err(Malformed),
         };
@@ -50,15 +54,24 @@ impl StateMachine for Book {
     type Command = Command;
     type Response = ();
 
+    const MEASURES_TIME: bool = true;
+
     fn apply(&mut self, at: Position, command: &Command) {
         match command {
             Command::Order(Order { kind: Kind::Like, id }) => {
                 let change = self.likes.add(self.likes.dot_at(at), &id.to_string(), 1).unwrap();
                 self.likes.join(&change).unwrap();
             }
+            Command::Order(Order { kind: Kind::Grant, .. }) => self.grants.push(at.stamp.millis()),
             Command::Order(it) => self.marks.push(it.id),
             Command::Merge(part) => _ = self.likes.join(part),
         }
+    }
+
+    /// The first grant outlasts each test.
+    fn due(&self) -> Option<(Stamp, Command)> {
+        let end = Stamp::at_millis(self.grants.first()? + 3_600_000);
+        Some((end, Command::Order(Order { kind: Kind::Mark, id: 0 })))
     }
 
     since_second! {
@@ -73,11 +86,12 @@ impl StateMachine for Book {
 
     fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         self.marks.encode(sink)?;
+        self.grants.encode(sink)?;
         self.likes.encode(sink)
     }
 
     fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
-        decode_all(bytes).map(|it| (self.marks, self.likes) = it)
+        decode_all(bytes).map(|it| (self.marks, self.grants, self.likes) = it)
     }
 }
 
@@ -167,7 +181,7 @@ fn host<M: Mode<State = Book> + 'static>(
 
 pub fn member(modes: Modes, node: u64, micros: u64, files: [&[u8]; 2]) -> Started {
     let likes = Document::with_rules(RulesNumber::new(7).unwrap());
-    let state = Book { marks: Vec::new(), likes };
+    let state = Book { marks: Vec::new(), likes, grants: Vec::new() };
     let start = Start::new(&config(modes), NodeId::new(node), state, micros * 8 + node);
     let now = now(micros);
     match (modes.is_hybrid, modes.merges) {
@@ -214,6 +228,10 @@ impl<M: Mode<State = Book>> AnyMember for Hosted<M> {
         let state = self.member.state();
         let marks = state.marks.iter().filter(|it| **it == id).count();
         marks + state.likes.count(&id.to_string()) as usize
+    }
+
+    fn grants(&self) -> &[u64] {
+        &self.member.state().grants
     }
 
     since_second! {

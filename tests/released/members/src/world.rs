@@ -43,6 +43,8 @@ pub enum Kind {
     Like,
     /// It is new in the second release.
     Bonus,
+    /// From the first one on, the state measures time.
+    Grant,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -81,6 +83,8 @@ pub trait AnyMember {
     fn leader(&self) -> Option<u64>;
     /// How often the order with this id has taken effect.
     fn effects_of(&self, id: u64) -> usize;
+    /// The timestamps of the grants, in ms.
+    fn grants(&self) -> &[u64];
     fn version(&self) -> u32 {
         1
     }
@@ -103,6 +107,11 @@ struct Packet {
     from: u64,
     to: u64,
     bytes: Vec<u8>,
+}
+
+/// Whether this frame of a hybrid member holds a `HeldBack`. Its topic follows the frame's head.
+fn is_held_back(frame: &[u8]) -> bool {
+    frame.get(33..35) == Some(&[0, 6])
 }
 
 #[derive(Default)]
@@ -137,6 +146,8 @@ pub struct World {
     pub modes: Modes,
     /// Whether no member reaches another one.
     pub is_split: bool,
+    /// Whether the network loses what members say about their time in the released library's form.
+    pub loses_held_back: bool,
     now: u64,
     hosts: BTreeMap<u64, Host>,
     users: BTreeMap<u64, User>,
@@ -154,6 +165,7 @@ impl World {
         Self {
             modes,
             is_split: false,
+            loses_held_back: false,
             now: 0,
             hosts: (1..=4).map(|node| (node, Host::default())).collect(),
             users: (1..=4).map(user).collect(),
@@ -165,6 +177,15 @@ impl World {
 
     fn members(&self) -> impl Iterator<Item = (u64, &dyn AnyMember)> {
         self.hosts.iter().filter_map(|(node, host)| Some((*node, host.member.as_deref()?)))
+    }
+
+    pub fn now(&self) -> u64 {
+        self.now
+    }
+
+    /// The timestamp of the last grant that a member has applied.
+    pub fn last_grant(&self) -> u64 {
+        self.members().filter_map(|it| it.1.grants().last()).max().unwrap() * 1_000
     }
 
     pub fn release_of(&self, node: u64) -> Release {
@@ -194,6 +215,10 @@ impl World {
         Ok(())
     }
 
+    pub fn kill(&mut self, node: u64) {
+        self.hosts.get_mut(&node).unwrap().member = None;
+    }
+
     pub fn cut_power(&mut self) {
         for host in self.hosts.values_mut() {
             host.unsynced.clear();
@@ -207,6 +232,7 @@ impl World {
         for effect in member.step(self.now, what) {
             match effect {
                 Effect::Send(..) if self.is_split => {}
+                Effect::Send(_, bytes) if self.loses_held_back && is_held_back(&bytes) => {}
                 Effect::Send(to, bytes) => {
                     self.flying.push(Packet { way: Way::Frame, from, to, bytes });
                 }
