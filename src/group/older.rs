@@ -235,7 +235,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                     self.older.level = self.older.level.with(from);
                 }
                 let time = Stamp::at_millis(word.wall.saturating_sub(word.by)).time();
-                let time = time.after(self.replica.steady_clock().headroom());
+                // A program that holds the time back follows later timestamps. If this member's were above that program's time, each
+                // opening would move both forward. No timestamp moves a wall clock.
+                let clock = self.replica.steady_clock();
+                let room = if word.by == 0 { clock.headroom() } else { clock.room_for_checks() };
+                let time = time.after(room);
                 let time = Reading::new(time, now.mono.max(self.schedule.now()));
                 self.words.hear_older(from, last, time);
             }

@@ -275,7 +275,7 @@ impl SteadyClock {
 
     /// How far timestamps stay below the clock at least, so that others accept them.
     #[inline]
-    const fn room_for_checks(&self) -> Span {
+    pub(crate) const fn room_for_checks(&self) -> Span {
         self.slack.minus(self.max_offset).divided(2)
     }
 
