@@ -67,6 +67,7 @@ enum Reason {
 crate::impl_codec!(enum Reason { 0 => Notice, 1 => Question, 2 => Answer(asked) });
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct Older {
     /// Whether the host passes questions on.
     may_ask: bool,
@@ -86,6 +87,8 @@ pub(super) struct Older {
     level: Members,
     /// What the clock would show if nothing had set it back since then.
     unclamped: Reading,
+    /// The most by which this member may have said in this epoch that its time is behind.
+    told_behind: Span,
     /// Since when this member may date back.
     doubts_since: Option<Instant>,
 }
@@ -101,6 +104,7 @@ impl Older {
         newer: Members::NONE,
         level: Members::NONE,
         unclamped: Reading::NONE,
+        told_behind: Span::ZERO,
         doubts_since: None,
     };
 
@@ -111,6 +115,7 @@ impl Older {
     /// An opening may have moved the time of older programs forward.
     pub(super) const fn begin_epoch(&mut self) {
         self.level = Members::NONE;
+        self.told_behind = Span::ZERO;
     }
 
     /// The member may have gone back to such a program.
@@ -304,6 +309,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if has_fallen || clock.read(now.mono) > unclamped {
             self.older.unclamped = Reading::new(clock.read(now.mono), now.mono);
         }
+        self.take_back_notices(now);
         let is_behind = self.replica.held_back(now) > self.replica.steady_clock().slack();
         let doubts =
             is_behind && !self.is_alone() && !self.are_most(self.older.newer.and(self.older.level));
@@ -311,6 +317,19 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             self.replica.steady_clock_mut().questions.ask();
         }
         self.older.doubts_since = doubts.then(|| self.older.doubts_since.unwrap_or(now.mono));
+    }
+
+    /// Older programs believe a notice for the whole epoch. It can set a leader back behind its own timestamps, and that leader then takes no
+    /// request. So a member whose time has risen since a notice wishes the epoch to end.
+    fn take_back_notices(&mut self, now: Now) {
+        let behind = self.replica.held_back(now);
+        let risen = self.older.told_behind.minus(behind);
+        if self.older.are_present && risen > self.replica.steady_clock().slack() {
+            self.epoch.ask_to_close();
+        }
+        if !self.is_time_in_doubt() {
+            self.older.told_behind = self.older.told_behind.max(behind);
+        }
     }
 
     /// Whether a grant with this member's timestamp could end early, because `f + 1` older programs may be ahead of it.
@@ -347,7 +366,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 }
 
-#[cfg(all(test, feature = "alloc"))]
+#[cfg(test)]
+#[cfg(feature = "alloc")]
 mod tests {
     use super::{HeldBack, Reason};
     use crate::codec::Count;

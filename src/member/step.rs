@@ -199,7 +199,7 @@ fn receive(
     let head = Head::decode(&mut bytes)?;
     match head.fragment {
         None if head.group == founding::group_of(cx.own) => {
-            founding.hear(from, head.run.number, bytes, cx)?
+            founding.hear(from, head.run.number, bytes, cx)?;
         }
         _ if head.group != cx.own.group => cx.output(Output::Foreign(from)),
         _ if from == cx.own.node || bytes.len() > cx.own.config.frame => return Err(Malformed),

@@ -2,6 +2,9 @@
 //!
 //! An answer reaches its act at once or never. A late one would only delay the act, which may wait anyway.
 
+#![allow(clippy::arithmetic_side_effects, reason = "a test that overflows has failed")]
+#![expect(clippy::disallowed_types, reason = "the set is never iterated")]
+
 extern crate std;
 
 use super::*;
@@ -129,7 +132,7 @@ impl World {
 
     /// Whether an act that nothing disturbs ends with all founders running, unless one has lost a disk with which it could have.
     fn can_be_completed(&self) -> bool {
-        let mut reports = Vec::from_iter(self.nodes.iter().map(|it| it.report));
+        let mut reports: Vec<_> = self.nodes.iter().map(|it| it.report).collect();
         let has = |reports: &[Report], stage| reports.iter().any(|it| it.stage == stage);
         let is_lost = has(&reports, Stage::Begun) && has(&reports, Stage::Blank);
         let mut act = Act::new((1..=reports.len() as u64).map(NodeId::new)).unwrap();

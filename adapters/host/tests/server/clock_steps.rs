@@ -9,7 +9,7 @@ use quorate_host::wire::frame::Kind as Frame;
 use quorate_kit::Kind;
 use quorate_kit::Kind::{Cluster, Council, Hybrid, Raft};
 use quorate_kit::simulated::peers::{acquire, client, open_and, signed_request};
-use quorate_kit::simulated::{Computer, GROUP, Parts as _, World};
+use quorate_kit::simulated::{Computer, GROUP, World};
 
 /// Twice the duration of a lease, in milliseconds.
 pub(crate) const TWO_HOURS: u64 = 7_200_000;
