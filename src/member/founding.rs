@@ -68,17 +68,22 @@ impl Founding {
     pub(super) const BEGUN: Self =
         Self { stage: Stage::Begun, seal: 0, is_left_out: false, pending: None };
 
-    /// Files without a record of the stage have begun, unless they are new.
-    pub(super) fn recover(&mut self, own: &Own, records: Records<'_>) -> Result<(), RecoverError> {
+    /// Files from before the option have no record of the stage. They have begun if their log has an entry.
+    pub(super) fn recover(
+        &mut self,
+        own: &Own,
+        records: Records<'_>,
+        has_entry: bool,
+    ) -> Result<(), RecoverError> {
         if waits_for_act(own) {
-            let otherwise = if own.run.starts == 1 { Stage::Blank } else { Stage::Begun };
+            let otherwise = if has_entry { Stage::Begun } else { Stage::Blank };
             self.stage = records.last(Kind::Founding)?.unwrap_or(otherwise);
         }
         Ok(())
     }
 
     pub(super) fn image(&self, cx: &mut Context<'_>) {
-        if !self.has_begun() {
+        if waits_for_act(cx.own) {
             cx.record(Kind::Founding, encoding!(self.stage));
         }
     }
@@ -206,6 +211,9 @@ impl Founding {
         }
         pending.repeat_at =
             cx.now.mono.after(cx.own.config.timeout.divided(REPETITIONS)).min(pending.until);
+        if !cx.journal.is_open() {
+            return;
+        }
         let me = cx.own.node;
         for (to, order) in pending.act.orders().filter(|it| it.0 != me) {
             send(to, Message::Order { act: pending.number, order }, cx);

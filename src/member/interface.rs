@@ -52,7 +52,7 @@ pub enum Input<'a> {
     Remove(NodeId),
     /// Found a group that [waits for that](Config::with_explicit_founding). Give it to one founder, when an operator asks for it, and never
     /// at each start. It needs the answers of all founders within 20 election timeouts. [`Output::Founded`] ends it, and until then a
-    /// second one is refused.
+    /// second one is refused. The act believes every founder, so a liar can prevent it, or let a founder with empty files begin.
     Found,
 }
 
@@ -171,7 +171,7 @@ impl fmt::Display for Stop {
             Self::OlderProgram => return f.write_str("this program cannot read what the group has committed; start the newer program on the same files"),
             Self::StateFailed => return f.write_str("a command has left the state unusable; mend the state machine, and start the member on the same files"),
             Self::SharedState => return f.write_str("the state is too large, and its clones share memory; let `shrinks_state` answer for every command, and start the member on the same files"),
-            Self::FoundedWithout => "another founder has begun without these files; if the group was never used, give all founders `with_explicit_founding` and empty files; otherwise this node has lost its disk",
+            Self::FoundedWithout => "another founder has begun without these files; if the group was never used, give all founders `with_explicit_founding` and empty files, and start them again; otherwise this node has lost its disk",
             Self::LostDisk => "this node has taken part with other files",
             Self::OlderDisk => "the files lack what this node had stored",
             Self::OtherGroup => "the files belong to another group",

@@ -116,7 +116,7 @@ pub use raft::Raft;
 
 #[cfg(doc)]
 use crate::Machine;
-use crate::id::NodeId;
+use crate::id::{EntryId, NodeId};
 use crate::rules::RulesNumber;
 use crate::rules::agreement::HeldBy;
 use crate::state_machine::Position;
@@ -228,8 +228,9 @@ impl<M: Mode> Member<M> {
 
     #[inline(always)]
     fn read(&mut self, now: Now, records: Records<'_>) -> Result<(), RecoverError> {
-        self.founding.recover(&self.own, records)?;
-        self.mode.recover(now, &self.own, records)
+        self.mode.recover(now, &self.own, records)?;
+        let has_entry = self.mode.replica().raft().log().last() > EntryId::ZERO;
+        self.founding.recover(&self.own, records, has_entry)
     }
 
     /// Whether the member takes part.

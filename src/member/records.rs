@@ -21,7 +21,7 @@ pub(super) enum Kind {
     LogImage = 1,
     LogWrite = 2,
     Snapshot = 3,
-    /// The stage of a founder in the explicit founding. An image has it only until the founder has begun.
+    /// The stage of a founder in the explicit founding.
     Founding = 4,
     /// With Raft alone: the identity and the runs of the peers; the member's slot and its book; and why it must never run again.
     Gate = 8,

@@ -33,7 +33,8 @@ impl<M: Mode> Machine for Member<M> {
 
     fn deadline(&self) -> Option<Instant> {
         match self.status {
-            Status::Starting => (!self.journal.is_syncing()).then_some(self.now),
+            Status::Starting if self.journal.is_syncing() => self.founding.deadline(),
+            Status::Starting => Some(self.now),
             Status::Waiting if self.journal.is_closing() => None,
             Status::Waiting if !self.founding.has_begun() => self.founding.deadline(),
             Status::Waiting | Status::Running => {
@@ -100,11 +101,11 @@ impl<M: Mode> Member<M> {
             }
         }
         self.now = cx.now.mono;
+        founding.settle(cx);
         if cx.journal.is_open() && mode.why_unusable().is_none() {
             if cx.is_due(disk_deadline(mode, cx.journal, cx.own)) {
                 step_down(mode, cx);
             }
-            founding.settle(cx);
             if founding.has_begun() {
                 mode.settle(cx);
             }

@@ -8,7 +8,7 @@
 //! | round | the founders | without it |
 //! |---|---|---|
 //! | `Ask` | name their [`Stage`] and their run | |
-//! | `Confirm` | name the same again, so all of that was true at one moment | another act could found the group between two answers, and a disk that was erased since would count as new |
+//! | `Confirm` | name the same run again, and still have not begun, so that was true of all at one moment | another act could found the group between two answers, and a disk that was erased since would count as new |
 //! | `Prepare` | store that they are founders | an act that is cut off would leave founders that look like erased ones |
 //! | `Begin` | start | |
 //!
@@ -171,6 +171,8 @@ impl Act {
         founder.is_done = match round {
             Round::Ask => true,
             Round::Confirm if before == Some(report) => true,
+            // Another act has prepared it.
+            Round::Confirm if is_same_run && report.stage == Stage::Prepared => true,
             Round::Confirm if report.stage == Stage::Begun => return Some(Err(NotFounded::Exists)),
             Round::Confirm => return Some(Err(NotFounded::Restarted(from))),
             _ if report.stage == Stage::Blank && !is_same_run => {

@@ -130,3 +130,40 @@ fn a_group_that_has_founded_itself_can_take_the_option() {
     assert_eq!(stock(group, 5), Outcome::Done(5));
     assert_eq!(found(group, 0), Err(NotFounded::Exists));
 }
+
+#[test]
+fn files_that_have_not_taken_part_wait_once_they_get_the_option() {
+    let config = Sandbox::<Plain>::config(1).with_limits(SMALL);
+    let group = &mut Sandbox::<Plain>::new(&config, Shop::default(), 1).unwrap();
+    group.run(Span::millis(100));
+    group.config = config.with_explicit_founding();
+    restart_all(group);
+    assert_all_wait(group);
+}
+
+#[test]
+fn acts_at_all_founders_at_once_report_no_failure_but_that_the_group_exists() {
+    for seed in 0..12 {
+        let group = &mut waiting::<Plain>(3, seed);
+        group.run(Span::secs(1));
+        for at in 0..3 {
+            group.step(at, Input::Found).unwrap();
+            group.run(Span::millis(seed));
+        }
+        assert_eq!(stock(group, 5), Outcome::Done(5));
+        for at in 0..3 {
+            let outcome = outcome(group, at);
+            assert!(
+                matches!(outcome, Some(Ok(()) | Err(NotFounded::Exists))),
+                "seed {seed}: {outcome:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn an_act_ends_although_the_first_sync_hangs() {
+    let group = &mut waiting::<Plain>(1, 1);
+    group.hosts[0].hangs = true;
+    assert_eq!(found(group, 0), Err(NotFounded::Silent(NodeId::new(1))));
+}

@@ -23,8 +23,9 @@ const LIMITED: [(&str, &str, Option<&str>); 9] = [
 ];
 
 /// The kinds that run the files with these words in their paths. The first line that fits counts. Other files serve all kinds.
-const SPEAKERS: [(&str, &str); 14] = [
+const SPEAKERS: [(&str, &str); 15] = [
     ("certified/one_group", "m"),
+    ("start/certified", "hm"),
     ("refounding", "c"),
     ("hybrid_cluster", "m"),
     ("cluster", "c"),

@@ -85,3 +85,16 @@ fn init_and_check_say_what_founders_risk_that_begin_by_themselves() {
     assert!(folder.run("init").done().contains("can found a second group"));
     assert!(folder.run("check --config node1.toml").done().contains("can found a second group"));
 }
+
+#[test]
+fn the_folder_of_a_join_that_has_failed_founds_no_cluster() {
+    let folder = Folder::new(PROGRAM);
+    init(&folder, 1, " --explicit-founding --cluster --no-tls");
+    let nobody = quorate_kit::free_addresses(1)[0];
+    let joining = folder.start(&format!("serve --config node1.toml --join {nobody}"), "join.log");
+    folder.await_line("join.log", " listens on ");
+    drop(joining);
+    assert!(
+        folder.run("serve --config node1.toml").err.contains("`quorate found` has not chosen it")
+    );
+}

@@ -75,7 +75,9 @@ impl Server {
                 *self = next;
             }
             Err(error) => {
-                let why = format!("the node cannot go on with the new members: {error}");
+                let why = format!(
+                    "the node cannot go on after its founding or a change of the members: {error}"
+                );
                 let why = if error.lasts() { Stopped::for_good(why) } else { Stopped(why) };
                 self.phase = Phase::Ends(Err(why));
             }

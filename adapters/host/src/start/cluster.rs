@@ -103,6 +103,11 @@ pub(crate) fn open_in<S: Service, P: Platform>(
     let disks = (folder, disk, Options { segment_bytes, salt: platform.random() });
     let chosen = (platform.limits(LIMITS), [platform.random(), platform.random()]);
     let mut opened = recover((config, is_server), disks, chosen, state)?;
+    let is_new = !opened.known.takes_part && !opened.driver.has_entries();
+    if config.explicit_founding && is_new && opened.driver.view.is_founder && config.join.is_empty()
+    {
+        super::founding::require_act(platform, data)?;
+    }
     let (is_copy, name) = (platform.check_copy(data, config.accept_copy), data.display());
     if opened.known.refused.take_if(|_| config.accept_copy).is_some() {
         warn(&format!(

@@ -5,6 +5,7 @@ pub mod certified;
 pub mod cluster;
 pub mod council;
 mod error;
+mod founding;
 pub mod hybrid;
 pub(crate) mod hybrid_cluster;
 pub mod lasting;

@@ -61,6 +61,9 @@ pub(crate) fn open<S: Service, P: Platform>(
         (raft.term(), raft.log().last()),
         settings.needs_all_founders || settings.explicit_founding,
     );
+    if settings.explicit_founding && record.gate.asks() {
+        super::founding::require_act(platform, data)?;
+    }
     record.look_for(Rivals::of(config, &replica, store.book()));
     if is_copy {
         record.doubt_folder(data.clone());

@@ -498,7 +498,7 @@ fn a_node_that_recovers_itself_stops_when_it_is_asked_to_or_fails() {
     world[2].holds = |it| it.contains("/council/1/");
     world[3].computer.state().fails = Some("/council/1/");
     world.pass(1_000);
-    assert!(world[3].failure().starts_with("the node cannot go on with the new members"));
+    assert!(world[3].failure().starts_with("the node cannot go on after"));
     assert!(world.connect(7_002).is_closed());
     for id in [1, 2] {
         assert_eq!((world[id].held.len(), &world[id].stopped), (1, &None));

@@ -89,7 +89,9 @@ fn a_restore_refuses_files_with_a_revoked_key() {
     folder
         .run(&format!("council client 1 --public-key {} --holder admin {operator}", key.trim()))
         .done();
-    folder.run("backup saved --council node1.toml --key keys/second.key --timeout 30s").done();
+    let first = folder.run("council key keys/admin.key").done();
+    folder.write("second.toml", &folder.read("node1.toml").replace(first.trim(), key.trim()));
+    folder.run("backup saved --council second.toml --key keys/second.key --timeout 30s").done();
     drop(nodes);
     folder.run("init new --tolerates byzantine --no-tls").done();
     let restore = "restore saved --trust node1.toml --config new/node1.toml";
