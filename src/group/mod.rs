@@ -127,7 +127,7 @@ use crate::id::{ClientId, EntryId, Index, Members, Slot};
 use crate::limits::MOST;
 use crate::replica::{Outcome, Replica};
 use crate::state_machine::StateMachine;
-use crate::steady::Words;
+use crate::steady::{Reading, Words};
 use crate::time::Span;
 use certified::CertifiedLog;
 use checkpoint::Snapshots;
@@ -224,6 +224,8 @@ pub struct Group<S: StateMachine, H> {
     words: Words,
     /// Whether this member takes no request, so that the group can return to its wall clocks.
     drains_log: bool,
+    /// What the steady clock showed when it last was at the wall clock.
+    at_wall: Reading,
     older: Older,
     schedule: Schedule,
     hash: PhantomData<fn() -> H>,
@@ -309,6 +311,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             progress: Progress::UNWATCHED,
             words: Words::new(),
             drains_log: false,
+            at_wall: Reading::NONE,
             older: Older::AT_START,
             schedule: Schedule::EMPTY,
             hash: PhantomData,

@@ -6,6 +6,8 @@
 //! - Normal entries and openings both clamp the clock.
 //! - If the members are far behind their wall clocks and measure nothing, the leader takes no request until they have risen. They can do
 //!   that only when their logs are applied.
+//! - Late entries set a clock back too. While nothing is measured, a member returns by itself to a wall clock at which its clock has been.
+//!   Words would be as late as the entries, and would keep up the overload that has delayed those.
 //! - A leader can make leases longer by timestamps that are behind. A member that loses time in this way wishes for another leader. It
 //!   follows the former one again only if an opening appoints it, if a quorum follows it anyway, or once nothing is measured.
 //!
@@ -19,8 +21,8 @@ use crate::machine::Outbox;
 use crate::quorum;
 use crate::replica::{self, Header};
 use crate::state_machine::StateMachine;
-use crate::steady::{Listener, SteadyClock};
-use crate::time::{Instant, Now};
+use crate::steady::{Listener, Reading, SteadyClock};
+use crate::time::{Instant, Now, Span, Wall};
 
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Whether this member has started, and the others have not told it the time yet. Its time may be behind the group's.
@@ -101,15 +103,22 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             // Answers that are under way may raise members that are far behind. On a slow network some always are under way, and the
             // followers would refuse every entry of a leader that is a little ahead.
             let most = (!self.words.are_settled(now.mono, &own)).then(|| clock.slack());
+            let before = clock.read(now.mono);
             self.words.fall_back(now.mono, clock, &own, last, most);
+            if clock.read(now.mono) < before {
+                self.at_wall = Reading::NONE;
+            }
         }
         self.keep_up_with_older_programs(now);
         let may_date_back = self.may_date_back();
+        let returns_alone = self.return_after_late_entries(now, &own);
         let clock = self.replica.steady_clock_mut();
         let differs = clock.is_far_from_wall(now);
-        clock.questions.ask_while(now.mono, differs && may_ask);
-        self.drains_log = !own.is_measuring && self.words.are_behind(now, clock, &own);
-        if (self.drains_log || may_date_back) && leads {
+        clock.questions.ask_while(now.mono, differs && may_ask && !returns_alone);
+        let needs_words =
+            !own.is_measuring && !returns_alone && self.words.are_behind(now, clock, &own);
+        self.drains_log = needs_words || (returns_alone && differs);
+        if (needs_words || may_date_back) && leads {
             clock.questions.ask();
         }
         let is_withheld = self.words.is_time_withheld(now.mono, clock, &own);
@@ -131,6 +140,24 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
                 self.ask_older_programs(to, out);
             }
         }
+    }
+
+    /// Takes clamps back, as far as point 3 allows. Returns whether the clock is behind only by clamps, and nothing is measured.
+    fn return_after_late_entries(&mut self, now: Now, own: &Listener) -> bool {
+        let clock = self.replica.steady_clock_mut();
+        let aim = now.wall.map(|it| it.after(clock.headroom()));
+        let is_within = |span: Span, time: Wall| aim.is_some_and(|it| it.distance(time) <= span);
+        let time = clock.read(now.mono);
+        if is_within(clock.headroom(), time) {
+            self.at_wall = Reading::new(time, now.mono);
+        }
+        let unclamped = self.at_wall.read(now.mono);
+        let has_fallen = unclamped > time && clock.is_far_from_wall(now);
+        let may_return = has_fallen && !own.is_measuring && is_within(clock.slack(), unclamped);
+        if may_return {
+            clock.rise(now.mono, unclamped.min(clock.reach(now, own.is_idle)));
+        }
+        may_return
     }
 
     /// When this member has a word to send.

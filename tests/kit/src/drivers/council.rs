@@ -171,6 +171,12 @@ impl<S: Service> Council<S> {
         self.start(slot);
     }
 
+    /// Makes the folders like those that an older release has begun, so the members go by their wall clocks until they have rules 8.
+    pub fn with_older_folders(self) -> Self {
+        self.configs.iter().for_each(|it| std::fs::create_dir_all(it.data.join("log")).unwrap());
+        self
+    }
+
     pub fn start_all(&mut self) {
         self.slots().for_each(|slot| self.start(slot));
     }

@@ -26,7 +26,7 @@ fn change_the_key_of_the_client(council: &mut Council<Table>) {
 
 #[test]
 fn while_positions_are_under_way_as_many_requests_wait_as_these_contain() {
-    let mut council = started();
+    let mut council = super::upgraded();
     let clients = |config: &Config| -> Vec<_> {
         (1..=6).map(|id| Client { id, ..config.clients[0].clone() }).collect()
     };
@@ -283,7 +283,7 @@ fn requests_that_arrive_together_share_a_position_and_a_forged_reply_counts_for_
 fn a_request_gets_no_stamp_from_the_time_of_an_earlier_one_with_its_number() {
     for (prefix, is_fetched) in [("early", false), ("late", false), ("early", true), ("late", true)]
     {
-        let mut council = started();
+        let mut council = super::upgraded();
         let mut read = |prefix: &str| {
             council.sequence = 0;
             council.request(&Asked::Read(Query::List { prefix: prefix.to_owned() }))

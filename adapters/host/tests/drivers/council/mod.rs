@@ -29,7 +29,15 @@ pub(crate) fn plan() -> Plan {
 }
 
 fn started() -> Council<Table> {
-    let mut council = Council::new(plan(), table);
+    start(Council::new(plan(), table))
+}
+
+/// For tests that make votes by hand, with timestamps from the wall clock.
+fn upgraded() -> Council<Table> {
+    start(Council::new(plan(), table).with_older_folders())
+}
+
+fn start(mut council: Council<Table>) -> Council<Table> {
     council.start_all();
     // The members ask each other whether they have taken part before.
     council.settle();

@@ -12,7 +12,7 @@ use quorate_kit::drivers::{Council, Flight};
 // While nothing is decided, no checkpoint becomes stable, and only `make_room` removes payloads.
 #[test]
 fn payloads_that_are_proposed_but_never_decided_do_not_fill_memory_or_disk() {
-    let mut council = started();
+    let mut council = super::upgraded();
     council.configs.iter_mut().for_each(|it| it.window = 4);
     council.lose(|from, _, packet| {
         let Packet::Message(signed, None) = packet else { return false };
@@ -86,7 +86,7 @@ fn a_proposal_with_an_invalid_client_signature_is_ignored() {
 // continue.
 #[test]
 fn a_payload_that_is_proposed_twice_is_kept_for_the_second_position() {
-    let mut council = started();
+    let mut council = super::upgraded();
     council.kill(0);
     let signer = council.signer(0);
     for index in 1..=5 {
