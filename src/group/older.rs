@@ -108,6 +108,10 @@ impl Older {
         doubts_since: None,
     };
 
+    pub(super) const fn newer(&self) -> Members {
+        self.newer
+    }
+
     pub(super) const fn note_word(&mut self, from: Slot) {
         self.newer = self.newer.with(from);
     }

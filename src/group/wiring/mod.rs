@@ -134,7 +134,7 @@ impl Wiring {
     }
 
     /// Whom to tell that the group's time is [held back](Group::held_back). Call this for each packet that is no such word, so an idle
-    /// group stays silent. All members are told, because followers hear only their leader.
+    /// group stays silent. All members that may have an older program are told, because followers hear only their leader.
     pub fn tell_held_back<S: StateMachine<Command: Command>, H: HashFunction>(
         &mut self,
         now: Now,
@@ -142,10 +142,12 @@ impl Wiring {
         from: Slot,
     ) -> Option<(Members, HeldBack)> {
         let word = S::MEASURES_TIME.then(|| group.held_back(now))??;
-        let ((heard, epoch, next_at), from) = (self.told, self.others.shared(Members::only(from)));
+        let older = self.others.minus(group.older.newer());
+        let (heard, epoch, next_at) = self.told;
+        let from = older.shared(Members::only(from));
         if epoch != group.opening().epoch || now.mono >= next_at {
             self.told = (from, group.opening().epoch, now.mono.after(BETWEEN_WORDS));
-            return Some((self.others, word));
+            return Some((older, word)).filter(|it| !it.0.is_empty());
         }
         self.told.0 = heard.and(from);
         Some((from.minus(heard), word)).filter(|it| !it.0.is_empty())
