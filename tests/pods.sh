@@ -23,9 +23,11 @@ mount -t tmpfs run /run
 ip link set lo up && ip link add lan type bridge && ip address add 192.0.2.254/24 dev lan && ip link set lan up
 : >names && dnsmasq --conf-file=/dev/null --no-resolv --no-hosts --addn-hosts="$home/names" --local=/test/ --pid-file=/run/dnsmasq
 
+founding=--explicit-founding
+[ "$KIND" != pbft ] || founding= # Its members never change, so it needs none.
 user=(setpriv --reuid 65534 --regid 65534 --clear-groups)
 client() { (cd client && "${user[@]}" sh -ec "$*"); }
-client quorate init --explicit-founding ${options[$KIND]} --addresses q1.test:7001,q2.test:7001,q3.test:7001,q4.test:7001 >said
+client quorate init $founding ${options[$KIND]} --addresses q1.test:7001,q2.test:7001,q3.test:7001,q4.test:7001 >said
 for n in 1 2 3 4; do
     client cp --parents $(sed -n "s/^Copy.*paths: \(.*\)\. Start.*/\1/p" said | tr -d , | tr N $n) ../$n
     ip netns add pod$n && ip link add v$n type veth peer name eth0 netns pod$n && ip link set v$n master lan up
@@ -51,7 +53,7 @@ are_ready() {
 }
 
 start 1 2 3 4
-(cd 1 && nsenter --net=/run/netns/pod1 "${user[@]}" quorate found --config node1.toml --timeout 90s >/dev/null)
+[ -z "$founding" ] || (cd 1 && nsenter --net=/run/netns/pod1 "${user[@]}" quorate found --config node1.toml --timeout 90s >/dev/null)
 are_ready
 client "$(grep "quorate group create" said || true)" >/dev/null
 acquire=$(grep "quorate lease acquire" said)
