@@ -62,9 +62,9 @@ impl Report {
     }
 }
 
-/// See [the module](self).
+/// The rounds of an act, in their order.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-#[expect(missing_docs, reason = "the module has them")]
+#[expect(missing_docs, reason = "the first comment of this file has them")]
 pub enum Round {
     Ask,
     Confirm,
