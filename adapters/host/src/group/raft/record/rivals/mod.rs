@@ -9,7 +9,7 @@
 //! 1. It has never taken part, and another node has. A node of the lost group counts only if that group works, or has a majority of
 //!    the nodes in the file.
 //! 2. Neither has taken part, and the other has the newer log. The other waits until this one is silent.
-//! 3. Both have taken part, because they could not reach each other, and the other group works and has the higher [`rank`]. Both
+//! 3. Both have taken part, because they could not reach each other, and the other group works and has the higher [`Rank`]. Both
 //!    nodes compare the same ranks, so one group goes on.
 //!
 //! If two groups conflict, these criteria pick the survivor, in this order:
@@ -17,6 +17,7 @@
 //! 1. The lost group, or one that has most nodes of its file as members.
 //! 2. The group with more members.
 //! 3. The group with the higher tokens.
+//! 4. The group with the higher identity. Nodes that were restored above the same floor differ in nothing else.
 
 use super::{Ends, Founding, Gone, GroupRecord, NoLink, written};
 use crate::config::Config;
@@ -73,10 +74,25 @@ enum Outcome {
     GivesWay,
 }
 
-/// Of two groups that work, the one with the higher rank goes on: one that never gives way, else the one with more members, else
-/// the one with the higher fencing tokens.
-const fn rank(it: Standing) -> (bool, usize, Index) {
-    (it.stays, it.members, it.reached)
+/// Of two groups that work, the one with the higher rank goes on. The fields are compared in their order. Two groups never have the
+/// same rank, because both would give way then.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
+struct Rank {
+    stays: bool,
+    members: usize,
+    reached: Index,
+    identity: Option<u64>,
+}
+
+impl Rank {
+    const fn of(node: &Description, group: Standing) -> Self {
+        Self {
+            stays: group.stays,
+            members: group.members,
+            reached: group.reached,
+            identity: node.identity,
+        }
+    }
 }
 
 impl Rivals {
@@ -161,7 +177,7 @@ impl Rivals {
             is_majority || is_from_clock(theirs.reached) || peer.founders.contains(&me.node.node);
         match theirs.works && is_related {
             false => Outcome::Nothing,
-            true if mine.stays || rank(mine) > rank(theirs) => Outcome::GoesOn,
+            true if mine.stays || Rank::of(me, mine) > Rank::of(peer, theirs) => Outcome::GoesOn,
             true => Outcome::GivesWay,
         }
     }

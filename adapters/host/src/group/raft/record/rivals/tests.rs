@@ -96,6 +96,14 @@ fn a_node_gives_way_to_one_that_has_run_first_or_has_more_members_or_higher_toke
 }
 
 #[test]
+fn of_two_nodes_that_were_restored_above_the_same_floor_one_goes_on() {
+    let lower = changed(node(2, 1, LOST + 50), |it, _| it.identity = Some(8));
+    let higher = changed(node(2, 1, LOST + 50), |it, _| it.identity = Some(10));
+    assert!(!ends(1, &[lower]));
+    assert!(ends(1, &[higher]));
+}
+
+#[test]
 fn a_node_of_an_older_program_counts_if_it_has_begun_a_group_or_is_of_a_majority() {
     let old = |id, index| (node(id, 1, index).0, None);
     assert!(ends(1, &[old(2, LOST + 90)]) && !ends(1, &[old(2, LOST + 10)]));
