@@ -245,6 +245,8 @@ pub enum Ignored {
     Implausible,
     /// The group that it names is not on this node.
     NoGroup,
+    /// The sender is a pending node, and runs with another key than the operator has listed. Add it again with its key.
+    OtherKey,
 }
 
 /// Why a member of a Byzantine group left a view.

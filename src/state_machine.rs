@@ -187,6 +187,13 @@ pub trait StateMachine {
         None
     }
 
+    /// The [epoch](crate::council::Config::epoch) of the council that replicates this state, if a slot can get another owner. A council with
+    /// another epoch has ended, although its slots are the same.
+    #[doc(hidden)]
+    fn council_epoch(&self) -> Option<u32> {
+        None
+    }
+
     /// Whether the next council must not know this client's last request, because the number has another owner there. A council asks when
     /// it ends.
     fn has_new_owner(&self, _client: ClientId) -> bool {

@@ -93,7 +93,9 @@ impl<S: StateMachine> Council<S> {
             }
             for (request, nth) in batch.iter().zip(0_u64..) {
                 let Request { client, sequence, ref work } = *request;
-                if !self.answers.is_new(client, sequence) {
+                // A member that an earlier request of the batch has replaced must not speak for its successor.
+                let is_replaced = self.has_ended() && self.machine.has_new_owner(client);
+                if is_replaced || !self.answers.is_new(client, sequence) {
                     continue;
                 }
                 let stamp = value.stamp.plus(STAMPS.saturating_mul(nth));

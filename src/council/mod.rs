@@ -246,6 +246,7 @@ impl<S: StateMachine> Council<S> {
     #[must_use]
     pub fn has_ended(&self) -> bool {
         self.machine.council().is_some_and(|it| it != self.pbft.config().members)
+            || self.machine.council_epoch().is_some_and(|it| it != self.epoch)
     }
 
     /// Ends the turn of the primary, if its view has begun. A tick is due at once, and in it this member leaves the view.

@@ -5,11 +5,13 @@ mod backup;
 mod closing;
 mod leader;
 mod members;
+mod newcomers;
 mod pause;
 mod queue;
 mod requests;
 
 pub(super) use leader::Appointment;
+pub use newcomers::{Newcomer, PENDING};
 pub(super) use pause::Pause;
 pub(super) use requests::NAMED;
 pub use requests::{Answer, BATCHED, Decree, Notes, Report};
@@ -55,6 +57,9 @@ pub struct Charter<C, H> {
     most_bytes: u32,
     /// After how many seats those of former members are given again.
     pub(crate) most_seats: usize,
+    /// Whether a successor takes its predecessor's slot if there is no other. The host must then end a council whose slots stay the same.
+    pub(crate) replaces_in_place: bool,
+    newcomers: List<Newcomer, PENDING>,
     opening: Opening<C>,
     /// The newest certified state, and the one before it.
     checkpoints: [Checkpoint; 2],
@@ -108,6 +113,8 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             most: (limits.batch.saturating_sub(1) / 2).clamp(1, COMMANDS),
             most_bytes: limits.batch_bytes,
             most_seats: MOST.members,
+            replaces_in_place: false,
+            newcomers: List::new(),
             opening: Opening::first(),
             checkpoints: [Checkpoint::FIRST; 2],
             queue: List::new(),
@@ -179,7 +186,8 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         &self.clients
     }
 
-    /// The nodes that are or were members, and those of a change that is under way. Empty until the first [`Decree::Seat`].
+    /// The nodes that are or were members, and those of a change that is under way. Empty until the first [`Decree::Seat`] or
+    /// [`Decree::Expect`].
     #[must_use]
     pub const fn seats(&self) -> &Seats {
         &self.seats
@@ -300,6 +308,13 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             {
                 self.take_annotated_report(member, report, *notes, further)
             }
+            (Decree::ReportWithNewcomers { report, notes, places }, Some(member))
+                if self.rules >= RulesNumber::EIGHTH =>
+            {
+                let answer = self.take_annotated_report(member, report, *notes, &[]);
+                self.witness(member, report.epoch, *places);
+                answer
+            }
             (Decree::IdleReport(report), Some(member)) if self.rules >= RulesNumber::THIRD => {
                 self.take_idle_report(member, report)
             }
@@ -316,6 +331,17 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
                 if client == OPERATOR && self.rules >= RulesNumber::FOURTH =>
             {
                 self.seat(*generation, *members, seats)
+            }
+            (Decree::Expect { seats, replaces }, None)
+                if client == OPERATOR && self.rules >= RulesNumber::EIGHTH =>
+            {
+                let mut founders = seats.clone();
+                founders.pop().map_or(Answer::Taken, |it| self.expect(&founders, it, *replaces))
+            }
+            (Decree::Dismiss { node }, None)
+                if client == OPERATOR && self.rules >= RulesNumber::EIGHTH =>
+            {
+                self.dismiss(*node)
             }
             (Decree::List(it), None) if client == OPERATOR && it.client != ClientId::ZERO => {
                 let refusal = self.check_listings(core::slice::from_ref(it)).err();
@@ -417,6 +443,9 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             | Decree::Batch(_)
             | Decree::Named { is_batch: true, .. }
             | Decree::ReportForRequests { .. } => RulesNumber::SEVENTH,
+            Decree::Expect { .. } | Decree::Dismiss { .. } | Decree::ReportWithNewcomers { .. } => {
+                RulesNumber::EIGHTH
+            }
             _ => RulesNumber::FIRST,
         }
     }
@@ -448,12 +477,16 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             (self.pause, self.appointment).encode(sink)?;
             self.reported().iter().try_for_each(|it| self.notes.get(&it).copied().encode(sink))?;
         }
-        if self.last_number > 0 || !self.followers.is_empty() || self.version > 1 {
+        let has_version = self.version > 1 || !self.newcomers.is_empty();
+        if self.last_number > 0 || !self.followers.is_empty() || has_version {
             self.last_number.encode(sink)?;
             encode_list(&self.followers, sink)?;
         }
-        if self.version > 1 {
+        if has_version {
             self.version.encode(sink)?;
+        }
+        if !self.newcomers.is_empty() {
+            encode_list(&self.newcomers, sink)?;
         }
         self.rules.encode_at_end(sink)
     }
@@ -496,13 +529,18 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             if has_numbers { (u64::decode(bytes)?, decode_list(bytes)?) } else { (0, List::new()) };
         let has_version = bytes.len() > 1;
         let version = if has_version { u32::decode(bytes)? } else { 1 };
+        let has_newcomers = bytes.len() > 1;
+        let newcomers = if has_newcomers { decode_list(bytes)? } else { List::new() };
         let rules = RulesNumber::decode_at_end(bytes)?;
         if is_numbered != (rules > RulesNumber::FIRST)
             || has_clients != (rules >= RulesNumber::THIRD)
             || has_seats != (rules >= RulesNumber::FOURTH)
             || has_pause != (rules >= RulesNumber::SEVENTH)
             || has_numbers != (last_number > 0 || !followers.is_empty() || has_version)
-            || has_version != (version > 1)
+            || has_version != (version > 1 || has_newcomers)
+            || has_newcomers == newcomers.is_empty()
+            || (has_newcomers && rules < RulesNumber::EIGHTH)
+            || version == 0
             || due > queue.len()
         {
             return Err(Malformed);
@@ -511,6 +549,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         (self.rules, self.version, self.raise, self.cause) = (rules, version, raise, cause);
         (self.members, self.generation, self.change) = (members, generation, change);
         (self.former, self.seats) = (former, seats);
+        self.newcomers = newcomers;
         (self.notes, self.pause, self.appointment) = (notes, pause, appointment);
         (self.opening, self.checkpoints) = (opening, checkpoints);
         (self.queue, self.due, self.followers, self.last_number) =

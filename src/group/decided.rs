@@ -1,8 +1,9 @@
 //! What the charter has decided, as far as this member has learned it.
 
 use super::charter::{Appointment, Pause};
-use super::{Charter, Checkpoint, Command, HashFunction, Opening, Point};
-use crate::id::{EntryId, Members, Slot};
+use super::{Charter, Checkpoint, Command, HashFunction, Opening, PENDING, Point};
+use crate::bounded::List;
+use crate::id::{EntryId, Members, NodeId, Slot};
 use crate::quorum;
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
@@ -24,6 +25,8 @@ pub(super) fn kept_epoch(election_timeout: Span) -> Span {
 pub(super) struct Decided<C> {
     members: Members,
     former: Members,
+    /// The pending nodes that could be admitted, at their places.
+    awaited: List<Option<NodeId>, PENDING>,
     opening: Opening<C>,
     /// The newest certified state, and the one before it.
     checkpoints: [Checkpoint; 2],
@@ -56,6 +59,7 @@ impl<C: Command> Decided<C> {
         Self {
             members,
             former: members,
+            awaited: List::new(),
             opening: Opening::first(),
             checkpoints: [Checkpoint::FIRST; 2],
             rules: RulesNumber::FIRST,
@@ -81,6 +85,7 @@ impl<C: Command> Decided<C> {
             self.opening = charter.opening().clone();
         }
         (self.members, self.former) = (charter.members(), charter.former());
+        self.awaited = charter.awaited();
         self.checkpoints = *charter.checkpoints();
         self.appointment = charter.appointment();
         self.queued = u32::try_from(charter.queue().len()).unwrap_or(0);
@@ -101,6 +106,13 @@ impl<C: Command> Decided<C> {
     /// The members of the epoch before.
     pub(super) const fn former(&self) -> Members {
         self.former
+    }
+
+    /// The bit that stands for this node in a report. Zero unless the node is pending and could be admitted.
+    pub(super) fn bit_of(&self, node: NodeId) -> u8 {
+        const { assert!(PENDING <= u8::BITS as usize) };
+        let place = self.awaited.iter().position(|it| *it == Some(node));
+        place.map_or(0, |it| 1 << it)
     }
 
     pub(super) const fn opening(&self) -> &Opening<C> {

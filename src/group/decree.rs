@@ -153,6 +153,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             unfit,
             closing,
         };
+        let places = self.epoch.newcomers();
+        if places != 0 {
+            return Decree::ReportWithNewcomers { report, notes, places };
+        }
         if request.is_none() || self.decrees.named == 0 {
             return Decree::AnnotatedReport { report, notes };
         }

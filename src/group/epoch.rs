@@ -6,7 +6,7 @@ use super::outbox::GroupOutbox;
 use super::progress::PATIENCE;
 use super::{Command, Group, HashFunction, Input, Mode, Output};
 use crate::event::Event;
-use crate::id::ClientId;
+use crate::id::{ClientId, NodeId};
 use crate::machine::{Outbox, Refused};
 use crate::raft::Message;
 use crate::replica;
@@ -50,6 +50,8 @@ pub(super) struct Epoch {
     expected: Option<(ClientId, u64)>,
     /// A reader or the group's time waits for the next opening, or a leader has contradicted what is committed.
     is_asked_to_close: bool,
+    /// One bit for each pending node that has shown its key.
+    newcomers: u8,
 }
 
 impl Epoch {
@@ -62,6 +64,7 @@ impl Epoch {
         campaign_at: None,
         expected: None,
         is_asked_to_close: false,
+        newcomers: 0,
     };
 
     /// The charter has begun another epoch.
@@ -113,6 +116,10 @@ impl Epoch {
         self.is_asked_to_close
     }
 
+    pub(super) const fn newcomers(&self) -> u8 {
+        self.newcomers
+    }
+
     pub(super) const fn campaign_at(&self) -> Option<Instant> {
         self.campaign_at
     }
@@ -134,6 +141,20 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         }
         if self.epoch.expected().is_some_and(|first| first != (client, sequence)) {
             self.decrees.expect_too((client, sequence));
+        }
+    }
+
+    /// Whether [`Input::Newcomer`] for this node would be news. A host need not check the node's proof otherwise.
+    #[must_use]
+    pub fn awaits(&self, node: NodeId) -> bool {
+        self.decided.bit_of(node) & !self.epoch.newcomers != 0
+    }
+
+    /// Notes that a pending node has shown its key (C27).
+    pub(super) fn welcome(&mut self, node: NodeId) {
+        if self.awaits(node) {
+            self.epoch.newcomers |= self.decided.bit_of(node);
+            self.epoch.ask_to_close();
         }
     }
 

@@ -3,7 +3,7 @@
 #[cfg(doc)]
 use super::Output;
 use super::{Charter, Fetch, HeldBack, Segment};
-use crate::id::{ClientId, Members, Slot};
+use crate::id::{ClientId, Members, NodeId, Slot};
 use crate::replica::{self, Entry};
 
 /// What a host gives a group.
@@ -64,4 +64,7 @@ pub enum Input<'a, C, H> {
     },
     /// All members that the council has [proved to lie](crate::pbft::Pbft::accused). This member wants none of them as its leader.
     Accused(Members),
+    /// This [pending](Charter::pending) node has just proved that it runs, with the key that the charter lists for it. The member forgets
+    /// this at each opening, so give it whenever the node repeats its proof and the member [awaits](super::Group::awaits) it.
+    Newcomer(NodeId),
 }

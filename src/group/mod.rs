@@ -47,11 +47,12 @@
 //! - **C19** No timestamp is decided before the steady clock of a correct member has reached it: `Group::watch_time`.
 //! - **C20** Only the operator or `f + 1` members together list a client: [`Clients`].
 //! - **C21** A signed read shows the state at an opening, which no liar can change: [`CertifiedState`].
-//! - **C22** Only the operator lists a member, and a slot changes its node and its key only while it is no member: `Charter::seat`.
+//! - **C22** Only the operator lists a member, and a slot has one node and one key for a whole generation: `Charter::seat`, `Charter::change_members`.
 //! - **C23** A member that has started takes the time of `f + 1` others: [`Group::is_time_in_doubt`].
 //! - **C24** A member replaces a leader whose timestamps make leases longer: `Words::is_time_withheld`.
 //! - **C25** The first term after an opening belongs to the leader that the opening appoints, and only until it restarts: `Group::appoint`.
 //! - **C26** Each command of a batch has a number of its own in its client's session: [`StateMachine::entries_taken_by`], `Charter::queue_batch`.
+//! - **C27** A [pending](Charter::pending) node counts only once `f + 1` members have seen that it runs with its key: `Charter::witness`.
 //!
 //! **Changing the members** ends an epoch, and the opening of the next one puts the new members into force. The council
 //! ends there too ([`Council::has_ended`](crate::council::Council::has_ended)). The next council has the new members, and
@@ -69,6 +70,7 @@
 //! | Run the council with [`council_interval`]. | A restarted member may lack entries that it has reported. |
 //! | Give [`Input::Charter`] whenever the council has executed something, and after a restart. | The member stays in an old epoch. |
 //! | Send each [`Output::Decree`] to the whole council, and perform [`Output::EndTurn`]. | Epochs do not end, and the log fills. |
+//! | Give [`Input::Newcomer`] when a pending node proves that it has its key. | The node never becomes a member. |
 //! | Pass fetches, segments and states on. | A member that is behind stays behind. |
 //! | Keep the snapshot at the log start, and recover from that one, not the newest. | The member continues from a state that is not certified. |
 //! | Below rules 8, [pass questions about the time on](Group::asking_for_time). | A restarted member believes its wall clock, and leases can end early. |
@@ -108,7 +110,9 @@ pub(crate) mod wiring;
 
 pub use crate::mergeable::Mergeable;
 pub use crate::replica::session_of;
-pub use charter::{Answer, BATCHED, Charter, Command, Decree, Notes, Report, WINDOW};
+pub use charter::{
+    Answer, BATCHED, Charter, Command, Decree, Newcomer, Notes, PENDING, Report, WINDOW,
+};
 pub use clients::{Clients, Listed, Listing, OFFERED, Offer};
 pub use degraded::Degraded;
 pub use fetch::{Fetch, Segment};
@@ -224,6 +228,8 @@ pub struct Group<S: StateMachine, H> {
     words: Words,
     /// Whether this member takes no request, so that the group can return to its wall clocks.
     drains_log: bool,
+    /// Whether a successor has taken this member's slot.
+    is_replaced: bool,
     /// What the steady clock showed when it last was at the wall clock.
     at_wall: Reading,
     older: Older,
@@ -266,6 +272,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.replica.reseat(raft);
         self.founded.clear();
         self.found()
+    }
+
+    /// Another node has this member's slot from the next opening on that the member learns.
+    pub(crate) const fn give_up_slot(&mut self) {
+        self.is_replaced = true;
     }
 
     /// The replica, to recover it before [`found`](Self::found).
@@ -311,6 +322,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             progress: Progress::UNWATCHED,
             words: Words::new(),
             drains_log: false,
+            is_replaced: false,
             at_wall: Reading::NONE,
             older: Older::AT_START,
             schedule: Schedule::EMPTY,
@@ -357,7 +369,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let epoch = raft.term().epoch();
         if !self.holds_opening() || epoch < self.opening().epoch {
             Mode::Behind
-        } else if !self.decided.members().contains(self.me()) {
+        } else if self.is_replaced || !self.decided.members().contains(self.me()) {
             Mode::Removed
         } else if epoch > self.opening().epoch {
             Mode::Closed

@@ -1,7 +1,7 @@
 //! The input that owns its data.
 
 use super::{Charter, Fetch, HeldBack, Input, Segment};
-use crate::id::{ClientId, Members, Slot};
+use crate::id::{ClientId, Members, NodeId, Slot};
 use crate::machine::owned::owned_input;
 use crate::replica::{self, Entry};
 use alloc::{boxed::Box, vec::Vec};
@@ -28,6 +28,7 @@ owned_input! {
         Certify { epoch: u32 },
         HeldBack { from: Slot, word: HeldBack },
         Accused(it: Members),
+        Newcomer(it: NodeId),
     }
 }
 

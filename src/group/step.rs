@@ -41,6 +41,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
             (&Input::Request { client, sequence }, _) => self.expect(client, sequence),
             (Input::Wish, _) => self.epoch.ask_to_close(),
             (&Input::Accused(members), _) => self.leaders.accuse(members),
+            (&Input::Newcomer(node), _) => self.welcome(node),
             (&Input::Certify { epoch }, _) => self.want_state(epoch),
             (&Input::HeldBack { from, word }, _) => self.hear_older_program(now, from, word, out),
             (&Input::Fetch { from, request }, _) => self.hear_fetch(from, request, out),

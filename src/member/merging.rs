@@ -392,6 +392,9 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
     fn member_list(&self, own: &Own) -> Option<MemberList> {
         self.inner.member_list(own)
     }
+    fn pending(&self) -> List<NodeId, { MOST.members }> {
+        self.inner.pending()
+    }
     fn held_by(&self) -> HeldBy {
         self.inner.held_by()
     }

@@ -286,6 +286,13 @@ impl<M: Mode> Member<M> {
         rules.and(version).and(state_limit).iter().filter_map(|it| self.mode.node_at(it))
     }
 
+    /// The nodes that are added and do not vote yet, as far as this member knows. One that stays here does not run, cannot reach the members,
+    /// or has another key than the operator has named. It counts toward no quorum, and is removed like a member.
+    pub fn pending(&self) -> impl Iterator<Item = NodeId> {
+        let all = self.mode.pending();
+        (0..all.len()).filter_map(move |it| all.get(it).copied())
+    }
+
     /// The members that vote, as far as this one knows.
     pub fn voters(&self) -> impl Iterator<Item = NodeId> {
         let raft = self.mode.replica().raft();

@@ -7,9 +7,11 @@ use super::records::{Kind, Records};
 use super::requests::{Caller, MemberList, Reply};
 use super::waiting::Waiting;
 use super::{Config, ConfigError, Keys, Output, RecoverError, State, Status, Stop};
+use crate::bounded::List;
 use crate::codec::Malformed;
 use crate::event::Event;
 use crate::id::{EntryId, Incarnation, NodeId, Slot};
+use crate::limits::MOST;
 use crate::machine::Refused;
 use crate::replica::{self, Replica};
 use crate::rng::Rng;
@@ -105,6 +107,10 @@ pub(super) trait Drive<S: State, K>: Sized {
     fn status(&self) -> Status;
     fn replica(&self) -> &Replica<Encoded<S>>;
     fn node_at(&self, slot: Slot) -> Option<NodeId>;
+    /// The nodes that are added, and do not vote yet.
+    fn pending(&self) -> List<NodeId, { MOST.members }> {
+        List::new()
+    }
     /// The members that keep the group from the edition of this program.
     fn held_by(&self) -> HeldBy;
     /// Whether the version is about to rise, as far as this member knows.

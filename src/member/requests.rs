@@ -117,6 +117,7 @@ pub(super) enum Unfit {
 pub(super) enum Change {
     Add(NodeId, PublicKey),
     Remove(NodeId),
+    Replace { old: NodeId, new: NodeId, key: PublicKey },
 }
 
 /// A request to the council. An empty one asks for the client's last number.
@@ -133,7 +134,7 @@ pub(super) struct SignedDecree<P> {
 impl_codec!(struct MemberList { as_of, nodes });
 impl_codec!(struct Attempt { client, number });
 impl_codec!(struct SignedDecree<P> { client, sequence, salt, decree, proof });
-impl_codec!(enum Change { 0 => Add(node, key), 1 => Remove(node) });
+impl_codec!(enum Change { 0 => Add(node, key), 1 => Remove(node), 2 => Replace { old, new, key } });
 impl_codec!(enum Verdict<R> { 0 => Applied(response), 1 => TooLong, 2 => Said(answer), 3 => Void, 4 => Last(number), 5 => Unfit(why) });
 impl_codec!(enum Unfit { 0 => Invalid, 1 => TooNew, 2 => Grows });
 impl_codec!(enum Ask {

@@ -137,6 +137,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         let is_checkpoint =
             self.reports.iter().filter(|(_, it)| it.is_log_long).count() >= self.weak();
         let (base, time) = (self.select_base(), self.time(None));
+        let holders = self.holders_of(&base);
         let (mut commands, mut bytes, due) = (List::new(), 0_usize, self.known_to_all());
         for first in self.queue.iter().take(due) {
             bytes = bytes.saturating_add(Count::of(&first.command));
@@ -172,11 +173,6 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         self.followers.clear();
         self.queue_raise(at);
         self.due = self.queue.len();
-        self.former = self.members;
-        if let Some(members) = self.change.take().filter(|it| *it != self.members) {
-            self.members = members;
-            self.clients.forget_offers();
-            self.generation = self.generation.saturating_add(1);
-        }
+        self.change_members(holders);
     }
 }

@@ -8,7 +8,7 @@ use crate::group::opening::{decode_list, encode_list};
 use crate::group::point::Point;
 use crate::group::seats::Seats;
 use crate::hlc::Stamp;
-use crate::id::{ClientId, Digest, Members, Slot};
+use crate::id::{ClientId, Digest, Members, NodeId, Slot};
 use crate::limits::REQUESTS;
 use crate::rules::RulesNumber;
 use crate::time::Span;
@@ -112,6 +112,30 @@ pub enum Decree<C> {
         /// The command that raises both in the state.
         command: Option<C>,
     },
+    /// From the operator: this node is [pending](super::Charter::pending), and becomes a member once it has shown that it runs with its
+    /// key. Its id must be above those of all listed nodes. It takes the place of a pending node with the same id or the same predecessor.
+    /// It needs rules 8.
+    Expect {
+        /// The last one is the new node. Those before it are the nodes from the first slot on, and count only while the charter
+        /// [lists](super::Charter::seats) none.
+        seats: Seats,
+        /// The member that leaves with the same opening.
+        replaces: Option<NodeId>,
+    },
+    /// From the operator: this pending node is not to become a member. It needs rules 8.
+    Dismiss {
+        /// The node.
+        node: NodeId,
+    },
+    /// The report of a member to which pending nodes have shown their keys in this epoch. It needs rules 8.
+    ReportWithNewcomers {
+        /// The report.
+        report: Report,
+        /// The rest.
+        notes: Notes,
+        /// One bit for each [pending](super::Charter::pending) node, the lowest for the first one.
+        places: u8,
+    },
 }
 
 crate::impl_codec!(enum Decree<C> {
@@ -130,6 +154,9 @@ crate::impl_codec!(enum Decree<C> {
     12 => ReportForRequests { report, notes, further },
     13 => Named { name, commands, is_batch },
     14 => RaiseVersion { to, version, command },
+    15 => Expect { seats, replaces },
+    16 => Dismiss { node },
+    17 => ReportWithNewcomers { report, notes, places },
 });
 
 impl<C> Decree<C> {
@@ -174,6 +201,7 @@ impl<C> Decree<C> {
         match self {
             Self::EarlyReport { report, .. }
             | Self::ReportForRequests { report, .. }
+            | Self::ReportWithNewcomers { report, notes: Notes { request: Some(_), .. }, .. }
             | Self::AnnotatedReport { report, notes: Notes { request: Some(_), .. } } => {
                 Some(report)
             }
@@ -277,6 +305,7 @@ pub enum Answer {
     /// The decree of a member or of the operator is recorded, or was outdated.
     Noted,
     /// Too many critical commands wait. Try again later. To [`Decree::List`] it may also mean that no more clients can be listed.
+    /// To [`Decree::Expect`] it means that too many nodes are pending.
     Full,
     /// The command is too large for one message.
     TooLarge,
@@ -288,7 +317,7 @@ pub enum Answer {
     /// Another change of the members is under way, or has come first. Look who the members are then, and try again.
     Overtaken,
     /// The nodes do not suit those that are [listed](crate::group::Seat). A new member needs a free slot, an id above all others, and
-    /// a key of its own.
+    /// a key of its own. A node that is to leave must be a member, or pending.
     Taken,
     /// As [`Accepted`](Self::Accepted), for a batch. Its last command has the request's position as its number, and each other one the number
     /// before that of the next. See [`Group::responses`](crate::group::Group::responses).

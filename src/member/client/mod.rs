@@ -32,9 +32,21 @@ pub enum Request<C> {
     /// Let PBFT order a command. This needs [`Client::with_keys`].
     Critical(C),
     /// Add a node with its key to a hybrid group. Its id must be above all that the group has had. This needs the operator's keys.
+    ///
+    /// The node is [pending](super::Member::pending) until it runs with this key. To correct the key, add the node again.
     Add(NodeId, PublicKey),
-    /// Remove a node from a hybrid group. This needs the operator's keys.
+    /// Remove a member or a pending node from a hybrid group. This needs the operator's keys.
     Remove(NodeId),
+    /// As [`Add`](Self::Add), and the old member leaves in the step in which the new node begins to count. It needs no free slot, but
+    /// [rules 8](crate::rules). A later successor of the same member takes the place of one that is still pending.
+    Replace {
+        /// The member that leaves. It may be dead.
+        old: NodeId,
+        /// Its successor.
+        new: NodeId,
+        /// The successor's key.
+        key: PublicKey,
+    },
 }
 
 /// What a host gives a [`Client`].
@@ -81,7 +93,7 @@ pub enum Outcome<R> {
     Unmerged(R),
     /// The command has taken effect, as in either case above, but its response does not fit into a frame.
     ResponseTooLong,
-    /// The group has decided the change of its members, or had no need of it.
+    /// The group has decided the change of its members, or had no need of it. A new node may still be [pending](super::Member::pending).
     Changed,
     /// The request has no effect.
     Refused(Refusal),
@@ -121,9 +133,9 @@ impl fmt::Display for Refusal {
             Self::StateTooLarge => "the state is larger than its limit; send commands that remove something from it, or give all members a higher limit with `Config::with_state_limit`",
             Self::OtherConfig => "the members have another configuration; give the client theirs",
             Self::UnknownKey => "the members do not know this client's key; list it with `Config::with_client`",
-            Self::Council(Answer::Full | Answer::Overtaken) => "other requests or changes are under way; ask again",
-            Self::Council(Answer::TooManyNew) => "a hybrid group keeps at least four members; add a node first",
-            Self::Council(Answer::Taken) => "a new node needs a free slot, an id above all earlier ones, and a key of its own",
+            Self::Council(Answer::Full | Answer::Overtaken) => "other requests or changes are under way; ask again, and start or remove the nodes that stay in `Member::pending`",
+            Self::Council(Answer::TooManyNew) => "a hybrid group keeps at least four members; replace the node, or add one first",
+            Self::Council(Answer::Taken) => "a new node needs an id above all earlier ones, a key of its own, and a free slot unless it replaces a member; a node that leaves must be one of the group",
             Self::Council(Answer::TooLarge) => "the command does not fit into a frame with its proof; send a shorter one",
             Self::Council(_) => "the group does not allow this request from this client",
         })
@@ -277,6 +289,9 @@ impl<S: State, K: Keys> Machine for Client<S, K> {
             }
             (Input::Ask(&Request::Remove(node)), Some(to)) if is_operator => {
                 to.ask(encode(CRITICAL, encoding!(Change::Remove(node)))?, cx);
+            }
+            (Input::Ask(&Request::Replace { old, new, key }), Some(to)) if is_operator => {
+                to.ask(encode(CRITICAL, encoding!(Change::Replace { old, new, key }))?, cx);
             }
             (Input::Ask(_), _) => return Err(Refused::Meaningless),
             (Input::Answer { from, mut bytes }, signing) => {

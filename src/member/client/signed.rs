@@ -98,6 +98,10 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
                 self.is_numbered = false;
                 self.begin(cx);
             }
+            // Only a replacement below rules 8 gets this answer.
+            (Ok(Verdict::Said(crate::group::Answer::NotAllowed)), None) if self.id == OPERATOR => {
+                self.end(Outcome::Refused(Refusal::TooNew), cx);
+            }
             (Ok(Verdict::Unfit(why)), None) => self.withdraw(why.refusal(), cx),
             (Ok(verdict), None) => self.end(verdict.outcome(Outcome::Done), cx),
         }

@@ -20,15 +20,16 @@ use crate::time::Instant;
 impl<S: State, K: Keys> Hybrid<S, K> {
     /// The phase in which a member with a seat begins in the present council.
     pub(super) fn first_phase(&self, me: NodeId) -> Phase {
-        match self.constitution().slot_of(me).map(|it| self.host.ring.bounds.members.contains(it)) {
+        let (ring, charter) = (&self.host.ring, self.constitution().charter());
+        let was_member = charter.former().contains(ring.me);
+        let has_new_owner = charter.members().contains(ring.me) && !was_member;
+        let leaving = Phase::Leaving(Members::NONE, Instant::ORIGIN);
+        match self.constitution().slot_of(me).map(|it| ring.bounds.members.contains(it)) {
             Some(true) if self.has_joined => Phase::Beginning(self.generations.joined_with),
             Some(true) => Phase::Asking(Joining::default()),
-            Some(false)
-                if self.has_joined
-                    && self.constitution().charter().former().contains(self.host.ring.me) =>
-            {
-                Phase::Leaving(Members::NONE, Instant::ORIGIN)
-            }
+            Some(false) if self.has_joined && was_member => leaving,
+            // It may be the only member that has the signatures of the end.
+            None if self.has_joined && has_new_owner => leaving,
             _ => Phase::Left,
         }
     }
@@ -39,12 +40,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         match &mut self.phase {
             Phase::Outside(at) if *at <= now => {
                 *at = now.after(config.resend);
-                let own = cx.own;
-                own.config
-                    .contacts
-                    .iter()
-                    .filter(|it| it.id != own.node)
-                    .for_each(|it| cx.send(it.id, encoding!(Topic::NeedEnd(None))));
+                self.introduce_myself(cx);
             }
             Phase::Asking(it) if it.has_quorum(now, config) => {
                 // Otherwise a crash could leave a signature at other members, and files that say that there is none.

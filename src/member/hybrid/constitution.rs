@@ -1,4 +1,4 @@
-//! The state machine of the council: the charter, which also understands "add this node" and "remove that one".
+//! The state machine of the council: the charter, which also understands "add this node", "remove that one" and "replace it".
 
 use crate::bounded::List;
 use crate::codec::{Malformed, NoRoom, Sink, decode_all};
@@ -22,11 +22,16 @@ pub(super) struct Constitution<K> {
     slots: Members,
 }
 
+fn seat(node: Node) -> Option<Seat> {
+    Seat::new(node.id, node.key?, ["", ""])
+}
+
 impl<K: Keys> Constitution<K> {
     pub(super) fn new(config: &Config) -> Self {
         let limits = config.limits();
         let mut charter = Charter::with_rules(config.founding_slots(), &limits, FIRST_RULES);
         charter.most_seats = limits.members;
+        charter.replaces_in_place = true;
         Self { charter, founders: config.founders.clone(), slots: Members::first(limits.members) }
     }
 
@@ -52,12 +57,79 @@ impl<K: Keys> Constitution<K> {
         self.slots.iter().find(|it| self.node_at(*it).is_some_and(|it| it.id == node))
     }
 
-    /// The decree for a change. `None` if a new node finds no slot, or its id was used.
+    fn seats(&self) -> Seats {
+        Seats::first_of(self.nodes().iter().filter_map(|it| seat(*it)))
+    }
+
+    fn is_member(&self, node: Node) -> bool {
+        self.charter.members().iter().any(|it| self.node_at(it) == Some(node))
+    }
+
+    /// Whether the group may have had this node. Only a full list of seats forgets nodes.
+    fn may_have_had(&self, node: NodeId) -> bool {
+        let nodes = self.nodes();
+        let is_full = nodes.len() == self.slots.len();
+        nodes.iter().any(|it| it.id == node || (is_full && node < it.id))
+    }
+
+    /// Makes a change under rules 8, with which a new node is pending at first.
+    fn change(&mut self, request: (ClientId, u64), at: Position, change: &Change) -> Answer {
+        let (node, replaces) = match *change {
+            Change::Add(id, key) => (Node::new(id).with_key(key), None),
+            Change::Replace { old, new, key } => (Node::new(new).with_key(key), Some(old)),
+            Change::Remove(node) => return self.remove(request, at, node),
+        };
+        if !self.is_member(node) {
+            let seats = self.seats();
+            return seat(node)
+                .map_or(Answer::Taken, |it| self.charter.expect(&seats, it, replaces));
+        }
+        // An earlier request has made the change, unless the predecessor is still there.
+        let has_left = |old: NodeId| {
+            let is_member = self.slot_of(old).is_some_and(|it| self.charter.members().contains(it));
+            self.may_have_had(old) && !is_member
+        };
+        if replaces.is_none_or(has_left) { Answer::Noted } else { Answer::Taken }
+    }
+
+    fn remove(&mut self, request: (ClientId, u64), at: Position, node: NodeId) -> Answer {
+        let pending = self.charter.pending();
+        let has_pending = !pending.is_empty();
+        if pending.iter().any(|it| it.seat.node == node) {
+            return self.charter.dismiss(node);
+        }
+        if !self.may_have_had(node) {
+            return Answer::Taken;
+        }
+        match self.change_at_once(request, at, &Change::Remove(node)) {
+            // The operator has added a node first, as the other answer advises.
+            Answer::TooManyNew if has_pending => Answer::Overtaken,
+            answer => answer,
+        }
+    }
+
+    /// Makes a change with the next opening.
+    fn change_at_once(
+        &mut self,
+        request: (ClientId, u64),
+        at: Position,
+        change: &Change,
+    ) -> Answer {
+        // A change that is under way has listed its node already.
+        let refusal = match change {
+            Change::Replace { .. } => Answer::NotAllowed,
+            _ if self.charter.is_closing() => Answer::Overtaken,
+            _ => Answer::Taken,
+        };
+        self.decree_for(change).map_or(refusal, |it| self.charter.apply_request(request, at, &it))
+    }
+
+    /// The decree for such a change. `None` if a new node finds no slot, or its id was used.
     fn decree_for(&self, change: &Change) -> Option<Decree<Command>> {
-        let seat = |it: Node| Seat::new(it.id, it.key?, ["", ""]);
         let (nodes, present) = (self.nodes(), self.charter.members());
-        let mut seats = Seats::first_of(nodes.iter().filter_map(|it| seat(*it)));
+        let mut seats = self.seats();
         let members = match *change {
+            Change::Replace { .. } => return None,
             Change::Remove(node) => present.minus(self.slot_of(node).into_iter().collect()),
             Change::Add(node, key) => {
                 let new = Node::new(node).with_key(key);
@@ -108,9 +180,11 @@ impl<K: Keys> StateMachine for Constitution<K> {
             return self.charter.apply_request(request, at, decree);
         };
         let Ok(change) = decode_all(bytes) else { return Answer::NotAllowed };
-        // A change that is under way has listed its node already.
-        let refusal = if self.charter.is_closing() { Answer::Overtaken } else { Answer::Taken };
-        self.decree_for(&change).map_or(refusal, |it| self.charter.apply_request(request, at, &it))
+        if self.rules_number() >= Some(RulesNumber::EIGHTH) {
+            self.change(request, at, &change)
+        } else {
+            self.change_at_once(request, at, &change)
+        }
     }
 
     fn entries_taken_by(decree: &Self::Command) -> u64 {
@@ -119,6 +193,10 @@ impl<K: Keys> StateMachine for Constitution<K> {
 
     fn council(&self) -> Option<Members> {
         self.charter.council()
+    }
+
+    fn council_epoch(&self) -> Option<u32> {
+        Some(self.charter.generation())
     }
 
     fn has_new_owner(&self, client: ClientId) -> bool {

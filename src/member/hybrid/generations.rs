@@ -60,6 +60,16 @@ impl<P> Generations<P> {
         Self { ends: Ring::new(), seated_in, joined_with: 0, pauses: Map::new() }
     }
 
+    pub(super) fn is_paused(&mut self, node: NodeId, now: Instant) -> bool {
+        self.pauses.retain(|_, until| now < *until);
+        self.pauses.get(&node).is_some()
+    }
+
+    /// A node that finds no room has no pause.
+    pub(super) fn pause(&mut self, node: NodeId, until: Instant) {
+        let _ = self.pauses.insert(node, until);
+    }
+
     pub(super) fn keep<K: Keys>(&mut self, end: End<P>, next: &Constitution<K>) {
         self.ends.drop_front(usize::from(self.ends.room() == 0));
         let highest = self.ends.last().map_or(NodeId::ZERO, |it| it.1).max(next.newest());

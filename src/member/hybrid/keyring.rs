@@ -104,7 +104,8 @@ impl<K: Keys> Keyring<K> {
             }
             Decree::Wish { .. }
             | Decree::AnnotatedReport { .. }
-            | Decree::ReportForRequests { .. } => true,
+            | Decree::ReportForRequests { .. }
+            | Decree::ReportWithNewcomers { .. } => true,
             _ => signed.client == RAISER,
         };
         let work = Work::Command(decree.named(u64::from_le_bytes(*name.bytes().first_chunk()?))?);

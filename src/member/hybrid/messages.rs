@@ -12,6 +12,7 @@ use crate::group::{Checkpoint, Fetch, Group, HeldBack, Input, Output, Segment};
 use crate::id::{Members, NodeId, Slot};
 use crate::limits::{MOST, inline};
 use crate::machine::{Collect, Machine, Refused};
+use crate::member::config::slot_among;
 use crate::member::encoded::{Command, Encoded};
 use crate::member::frames::{Encoding, bytes_of};
 use crate::member::keys::HashOf;
@@ -41,7 +42,7 @@ pub(super) enum Topic {
     Question(u32),
     /// The answer to that, for the generation and the run that have asked.
     Testimony(u32, u64),
-    /// Asks for the end of this generation, or for the one that has made the sender a member.
+    /// Asks for the end of this generation, or for the one that has made the sender a member. A newcomer's proof follows then.
     NeedEnd(Option<u32>),
     End,
     /// A removed member asks whether the receiver holds the opening of this epoch or a later one; and the answer that it does.
@@ -141,14 +142,20 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     ) -> Result<ForMerging<'a>, Malformed> {
         let ([members, former], own) = (self.group.members(), self.generation());
         let slot = self.constitution().slot_of(node);
-        let in_council = slot.filter(|it| self.host.ring.bounds.members.contains(*it));
+        // A member that is replaced has lost its slot in the charter while its council still needs it.
+        let ring = &self.host.ring;
+        let in_council =
+            slot_among(&ring.nodes, node).filter(|it| ring.bounds.members.contains(*it));
         match (
             Topic::decode(&mut bytes)?,
             in_council,
             slot.filter(|it| members.and(former).contains(*it)),
         ) {
             (Topic::End, ..) => self.hear_end(bytes, cx)?,
-            (Topic::NeedEnd(theirs), ..) => self.compare_generations(node, theirs, cx),
+            (Topic::NeedEnd(theirs), ..) => {
+                self.hear_newcomer(node, bytes, cx)?;
+                self.compare_generations(node, theirs, cx);
+            }
             (
                 Topic::Council(theirs, _) | Topic::Question(theirs) | Topic::Testimony(theirs, _),
                 ..,

@@ -9,6 +9,7 @@ mod keyring;
 #[cfg(feature = "__simulator")]
 pub(super) mod liar;
 mod messages;
+mod newcomers;
 mod recall;
 mod recovery;
 #[cfg(test)]
@@ -55,7 +56,9 @@ type CouncilOf<K> =
 /// A member with erased files stops. One with older files counts among the `f`.
 ///
 /// To add a node, start it with the present members as its [contacts](super::Config::with_contacts), and let the operator
-/// [add](super::client::Request::Add) it. Until it runs, it counts among the `f` too.
+/// [add](super::client::Request::Add) it. The node is [pending](super::Member::pending), and counts toward no quorum, until `f + 1` members have
+/// seen that it runs with the listed key. A [replacement](super::client::Request::Replace) removes the predecessor in the same step, and needs no
+/// free slot. Below [rules 8](crate::rules) an added node counts at once, and is one of the `f` faulty members until it runs.
 ///
 /// ```
 /// # use quorate::{group::OPERATOR, id::*, lease::Custody, member::*, time::Now};
@@ -134,6 +137,9 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         if let Some(late) = self.wiring.follow(&self.council) {
             late.for_each(|it| self.council.drop_request(cx.now, it, &mut self.host.with(cx)));
             let state = self.council.council().state();
+            if state.node_at(self.host.ring.me).is_some_and(|it| it.id != cx.own.node) {
+                self.group.give_up_slot();
+            }
             let _ = step_group(
                 &mut self.group,
                 (state, &mut self.errands),
@@ -316,6 +322,10 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
 
     fn node_at(&self, slot: Slot) -> Option<NodeId> {
         self.constitution().node_at(slot).map(|it| it.id)
+    }
+
+    fn pending(&self) -> List<NodeId, { MOST.members }> {
+        List::first_of(self.constitution().charter().pending().iter().map(|it| it.seat.node))
     }
 
     fn held_by(&self) -> HeldBy {

@@ -10,6 +10,7 @@ mod fuzz;
 mod hybrid;
 mod leases;
 mod merging;
+mod newcomers;
 mod outcomes;
 mod raft;
 mod replacements;

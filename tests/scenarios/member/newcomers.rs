@@ -1,0 +1,236 @@
+//! A node that is added to a hybrid group counts only after it has shown that it runs with its key.
+
+use super::*;
+use quorate::__private::sandbox::Disk;
+use quorate::event::{Event, Ignored};
+use quorate::group::Answer;
+use quorate::id::NodeId;
+use quorate::member::client::Refusal;
+use quorate::member::{Config, Keys, Output, PublicKey};
+use quorate::rules::Policy;
+
+type Group = Sandbox<Full>;
+
+fn key(id: u64) -> PublicKey {
+    TestKeys::of(id).unwrap().public()
+}
+
+fn add(id: u64) -> Request<Command> {
+    Request::Add(NodeId::new(id), key(id))
+}
+
+fn remove(id: u64) -> Request<Command> {
+    Request::Remove(NodeId::new(id))
+}
+
+fn replace(old: u64, new: u64) -> Request<Command> {
+    Request::Replace { old: NodeId::new(old), new: NodeId::new(new), key: key(new) }
+}
+
+/// Four founders, in a group with so many slots.
+fn config(slots: usize) -> Config {
+    Group::config(4).with_limits(Limits { members: slots, ..SMALL })
+}
+
+fn working(config: &Config, seed: u64) -> Group {
+    let mut group = started(config, seed);
+    assert_eq!(stock(&mut group, 1), Outcome::Done(1));
+    group.run(Span::secs(5));
+    group
+}
+
+fn start_node(group: &mut Group, id: u64) {
+    group.add_host(NodeId::new(id), Disk::default()).unwrap();
+}
+
+#[track_caller]
+fn operate(group: &mut Group, request: &Request<Command>) {
+    assert_eq!(group.ask(OPERATOR, request), Ok(Outcome::Changed));
+    group.run(Span::secs(5));
+}
+
+fn answer_to(group: &mut Group, request: &Request<Command>) -> Answer {
+    match group.ask(OPERATOR, request) {
+        Ok(Outcome::Refused(Refusal::Council(answer))) => answer,
+        other => panic!("{other:?}"),
+    }
+}
+
+/// What the running member with the newest log knows.
+#[derive(PartialEq, Debug)]
+struct Nodes {
+    voters: Vec<u64>,
+    pending: Vec<u64>,
+}
+
+fn nodes(group: &Group) -> Nodes {
+    let running = group.members().filter(|it| it.status() == Status::Running);
+    let newest = running.max_by_key(|it| it.applied().entry).unwrap();
+    let mut voters = Vec::from_iter(newest.voters().map(NodeId::number));
+    voters.sort_unstable();
+    Nodes { voters, pending: newest.pending().map(NodeId::number).collect() }
+}
+
+#[track_caller]
+fn assert_nodes(group: &Group, voters: &[u64], pending: &[u64]) {
+    assert_eq!(nodes(group), Nodes { voters: voters.to_vec(), pending: pending.to_vec() });
+}
+
+/// Gives the present members to the clients, and to all nodes that start later.
+fn renew_contacts(group: &mut Group) {
+    let contacts = nodes(group).voters.into_iter().map(Group::node);
+    group.config = group.config.clone().with_contacts(contacts);
+    (0..CLIENTS).for_each(|it| group.users[it] = group.new_user(it).unwrap());
+}
+
+#[track_caller]
+fn assert_serves(group: &mut Group) {
+    renew_contacts(group);
+    let outcome = group.ask(1, &Request::Critical(Command::Stock(1)));
+    assert!(matches!(outcome, Ok(Outcome::Done(_))), "{outcome:?}");
+    assert!(matches!(stock(group, 1), Outcome::Done(_)));
+}
+
+#[test]
+fn a_mistyped_key_beside_a_dead_member_ends_nothing_and_can_be_corrected() {
+    let group = &mut working(&config(7), 1);
+    group.crash(3);
+    start_node(group, 5);
+    operate(group, &Request::Add(NodeId::new(5), key(55)));
+    assert_nodes(group, &[1, 2, 3, 4], &[5]);
+    let warning = Output::Event(Event::Unheeded { from: NodeId::new(5), why: Ignored::OtherKey });
+    assert!(group.hosts[0].told.contains(&warning));
+    assert_serves(group);
+
+    operate(group, &replace(4, 5));
+    assert_nodes(group, &[1, 2, 3, 5], &[]);
+    assert_serves(group);
+}
+
+#[test]
+fn a_node_that_does_not_run_stays_pending_across_restarts_and_blocks_no_other() {
+    let group = &mut working(&config(5), 1);
+    operate(group, &add(5));
+    restart_all(group);
+    group.run(Span::secs(5));
+    assert_nodes(group, &[1, 2, 3, 4], &[5]);
+    assert_eq!(answer_to(group, &remove(1)), Answer::Overtaken);
+
+    start_node(group, 6);
+    operate(group, &add(6));
+    assert_nodes(group, &[1, 2, 3, 4, 6], &[5]);
+    operate(group, &remove(5));
+    assert_nodes(group, &[1, 2, 3, 4, 6], &[]);
+    assert_serves(group);
+}
+
+#[test]
+fn pending_nodes_may_arrive_in_any_order() {
+    let group = &mut working(&config(7), 1);
+    operate(group, &add(5));
+    operate(group, &add(6));
+    for id in [6, 5] {
+        start_node(group, id);
+        group.run(Span::secs(5));
+    }
+    assert_nodes(group, &[1, 2, 3, 4, 5, 6], &[]);
+    assert_reaches(group, 6, [1, 0, 0]);
+}
+
+#[test]
+fn a_pending_node_without_a_slot_ends_no_epochs_and_takes_the_next_free_one() {
+    let group = &mut working(&config(5), 1);
+    operate(group, &add(5));
+    operate(group, &add(6));
+    start_node(group, 5);
+    group.run(Span::secs(5));
+    start_node(group, 6);
+    let before = member(group, 0).applied();
+    group.run(Span::secs(10));
+    assert_eq!(member(group, 0).applied(), before);
+    operate(group, &remove(4));
+    assert_nodes(group, &[1, 2, 3, 5, 6], &[]);
+}
+
+#[test]
+fn more_pending_nodes_than_the_limit_are_refused() {
+    let group = &mut working(&config(7), 1);
+    let first_refused = 5 + quorate::group::PENDING as u64;
+    (5..first_refused).for_each(|id| operate(group, &add(id)));
+    assert_eq!(answer_to(group, &add(first_refused)), Answer::Full);
+}
+
+#[test]
+fn wrong_nodes_are_refused() {
+    let group = &mut working(&config(4), 1);
+    let with_members_key =
+        Request::Replace { old: NodeId::new(1), new: NodeId::new(5), key: key(2) };
+    for request in [remove(9), replace(9, 10), replace(1, 2), add(5), with_members_key] {
+        assert_eq!(answer_to(group, &request), Answer::Taken, "{request:?}");
+    }
+    assert_nodes(group, &[1, 2, 3, 4], &[]);
+}
+
+#[test]
+fn a_replacement_needs_rules_8() {
+    let group = &mut working(&config(7).with_upgrades(Policy::Keep), 1);
+    assert_eq!(group.ask(OPERATOR, &replace(4, 5)), Ok(Outcome::Refused(Refusal::TooNew)));
+}
+
+#[test]
+fn all_members_are_replaced_without_a_free_slot_dead_or_alive() {
+    let group = &mut working(&config(4), 1);
+    for old in 1..=8 {
+        let is_dead = old % 2 == 0;
+        let place = old as usize - 1;
+        if is_dead {
+            group.crash(place);
+        }
+        start_node(group, old + 4);
+        operate(group, &replace(old, old + 4));
+        assert_nodes(group, &Vec::from_iter(old + 1..=old + 4), &[]);
+        assert!(is_dead || member(group, place).status() == Status::Left);
+        assert_serves(group);
+        // A repeated request has nothing to do.
+        operate(group, &replace(old, old + 4));
+    }
+    assert_reaches(group, 4, [17, 0, 0]);
+}
+
+#[test]
+fn a_member_is_replaced_in_its_slot_while_another_is_dead() {
+    let group = &mut working(&config(4), 1);
+    group.crash(0);
+    start_node(group, 5);
+    operate(group, &replace(4, 5));
+    assert_nodes(group, &[1, 2, 3, 5], &[]);
+    assert_serves(group);
+}
+
+#[test]
+fn all_may_lose_power_at_any_moment_of_a_replacement() {
+    for millis in (0..600).step_by(15) {
+        let group = &mut working(&config(4 + millis as usize % 2), millis);
+        start_node(group, 5);
+        begin(group, OPERATOR, &replace(1, 5));
+        group.run(Span::millis(millis));
+        restart_all(group);
+        group.run(Span::secs(10));
+        assert_nodes(group, &[2, 3, 4, 5], &[]);
+        assert_eq!(member(group, 0).status(), Status::Left, "{millis}");
+        assert_serves(group);
+    }
+}
+
+#[test]
+fn a_newcomer_is_admitted_under_constant_critical_commands() {
+    let group = &mut working(&config(4), 1);
+    start_node(group, 5);
+    assert_eq!(group.ask(OPERATOR, &replace(4, 5)), Ok(Outcome::Changed));
+    let end = group.now.mono.after(Span::secs(10));
+    while nodes(group).voters != [1, 2, 3, 5] {
+        assert!(group.now.mono < end);
+        let outcome = group.ask(1, &Request::Critical(Command::Stock(1)));
+        assert!(matches!(outcome, Ok(Outcome::Done(_))), "{outcome:?}");
+    }
+}
