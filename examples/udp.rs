@@ -2,6 +2,7 @@
 //!
 //! ```sh
 //! for id in 1 2 3; do cargo run --example udp 7001,7002,7003 node $id data/$id & done
+//! cargo run --example udp 7001,7002,7003 found 1 # Only once, and in no start script.
 //! cargo run --example udp 7001,7002,7003 add 5
 //! ```
 //!
@@ -10,7 +11,7 @@
 use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
 use quorate::member::client::{self, Outcome, Request};
 use quorate::member::{Client, Config, Input, Member, Node, Output, Raft, Start, Status};
-use quorate::time::{Instant, Now, Wall};
+use quorate::time::{Instant, Now, Span, Wall};
 use quorate::{Machine, Position, StateMachine, id::GroupId, id::NodeId};
 use std::fs::{self, File};
 use std::hash::{BuildHasher, RandomState};
@@ -18,7 +19,9 @@ use std::time::{Duration, UNIX_EPOCH};
 use std::{io::Write, net::Ipv4Addr, net::UdpSocket, path::Path};
 
 type Fallible<T> = Result<T, Box<dyn std::error::Error>>;
-const USAGE: &str = "usage: udp PORT,PORT,... (node ID FOLDER | add NUMBER); ids count from 1";
+const USAGE: &str =
+    "usage: udp PORT,PORT,... (node ID FOLDER | found ID | add NUMBER); ids count from 1";
+const FOUND: &[u8] = b"found";
 
 #[derive(Clone)]
 struct Counter(u64);
@@ -78,10 +81,14 @@ fn serve(host: &Host, start: Start<Counter>, folder: &Path) -> Fallible<()> {
     let read = |name| fs::read(folder.join(name));
     let mut member = Member::<Raft<_>>::recover(host.now(), start, [&read("0")?, &read("1")?])?;
     let mut sync = None;
+    let mut operator = None;
     loop {
         let datagram = if sync.is_none() { host.receive(member.deadline()) } else { None };
         let input = match &datagram {
             Some((Some(from), _, bytes)) => Input::Frame { from: *from, bytes },
+            Some((None, port, bytes)) if bytes == FOUND => {
+                operator.replace(*port).map_or(Input::Found, |_| Input::Tick)
+            }
             Some((None, port, bytes)) => Input::Request { from: u64::from(*port), bytes },
             None => sync.take().map_or(Input::Tick, Input::Synced),
         };
@@ -95,12 +102,23 @@ fn serve(host: &Host, start: Start<Counter>, folder: &Path) -> Fallible<()> {
                     files.iter().try_for_each(File::sync_all)?;
                     sync = Some(receipt);
                 }
+                Output::Founded(outcome) => {
+                    let text = outcome.map_or_else(|why| why.to_string(), |()| "founded".into());
+                    operator.take().iter().for_each(|it| host.send_to_port(*it, text.as_bytes()));
+                }
                 Output::Status(Status::Stopped(why)) => return Err(why.into()),
                 Output::Status(_) | Output::Foreign(_) => eprintln!("{output:?}"),
                 _ => {}
             }
         }
     }
+}
+
+/// Asks one node to found the group. That needs the answers of all nodes.
+fn found(host: &Host, node: NodeId) -> Fallible<String> {
+    host.send(node, FOUND);
+    let answer = host.receive(Some(host.now().mono.after(Span::secs(5))));
+    Ok(String::from_utf8(answer.ok_or("no answer; start all nodes, and ask again")?.2)?)
 }
 
 fn add(host: &Host, mut client: Client<Counter>, amount: u64) -> Fallible<u64> {
@@ -127,7 +145,8 @@ pub(crate) fn run(args: &[String]) -> Fallible<()> {
     let [ports, verb, number, rest @ ..] = args else { return Err(USAGE.into()) };
     let ports: Vec<u16> = ports.split(',').map(str::parse).collect::<Result<_, _>>()?;
     let (ports, number) = (Vec::from_iter((1..).map(NodeId::new).zip(ports)), number.parse()?);
-    let config = Config::new(GroupId::new(1), ports.iter().map(|it| Node::new(it.0)));
+    let config = Config::new(GroupId::new(1), ports.iter().map(|it| Node::new(it.0)))
+        .with_explicit_founding();
     let own = ports.iter().copied().find(|it| verb == "node" && it.0.number() == number);
     // A second run of a node fails here, before it touches the files.
     let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, own.map_or(0, |it| it.1)))?;
@@ -135,6 +154,7 @@ pub(crate) fn run(args: &[String]) -> Fallible<()> {
     let random = RandomState::new().hash_one(0);
     match (own.map(|it| Start::new(&config, it.0, Counter(0), random)), rest) {
         (Some(start), [folder]) => serve(host, start, folder.as_ref())?,
+        (_, []) if verb == "found" => println!("{}", found(host, NodeId::new(number))?),
         (_, []) if verb == "add" => {
             println!("{}", add(host, Client::new(&config, random)?, number)?)
         }

@@ -29,15 +29,21 @@ impl Process {
         Self(command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap())
     }
 
-    /// Waits for the end, and asserts that a line of the output begins so.
+    /// Waits for the end.
     #[track_caller]
-    fn assert_prints(mut self, first_words: &str) {
+    fn output(mut self) -> String {
         let began = Instant::now();
         while self.0.try_wait().unwrap().is_none() {
             assert!(began.elapsed() < Duration::from_secs(60), "the process does not end");
             thread::sleep(Duration::from_millis(5));
         }
-        let output = read_to_string(self.0.stdout.take().unwrap()).unwrap();
+        read_to_string(self.0.stdout.take().unwrap()).unwrap()
+    }
+
+    /// Asserts that a line of the output begins so.
+    #[track_caller]
+    fn assert_prints(self, first_words: &str) {
+        let output = self.output();
         assert!(output.contains(&format!("\n{first_words}")), "no {first_words:?} in {output}");
     }
 }
@@ -113,7 +119,7 @@ fn each_number_is_added_once_although_processes_are_killed_and_datagrams_go_astr
         return example::run(&Vec::from_iter(args.lines().map(String::from)))
             .unwrap_or_else(|error| println!("{error}"));
     }
-    assert!(include_str!("../examples/udp.rs").lines().count() <= 150);
+    assert!(include_str!("../examples/udp.rs").lines().count() <= 170);
     let _ = fs::remove_dir_all(folder());
     let relay =
         Arc::new(Relay { sockets: std::array::from_fn(|_| bind()), ports: Default::default() });
@@ -123,6 +129,9 @@ fn each_number_is_added_once_although_processes_are_killed_and_datagrams_go_astr
     }
     let add = || Process::start(&[&relay.ports_for(NODES), "add", "1"]);
     let mut nodes: [_; NODES] = std::array::from_fn(|at| relay.start_node(at));
+    // The request or its answer may be lost.
+    let found = |_| Process::start(&[&relay.ports_for(NODES), "found", "1"]).output();
+    assert!((0..8).map(found).any(|it| it.contains("\nfounded") || it.contains("exists already")));
     add().assert_prints("1\n");
     for sum in 2..=13 {
         let client = add();
@@ -139,7 +148,7 @@ fn each_number_is_added_once_although_processes_are_killed_and_datagrams_go_astr
     }
     nodes[0] = None;
     fs::remove_dir_all(folder().join("1")).unwrap();
-    relay.start_node(0).unwrap().assert_prints("this node has taken part with other files");
+    relay.start_node(0).unwrap().assert_prints("another founder has begun without these files");
     add().assert_prints("14\n");
     drop(nodes);
     fs::remove_dir_all(folder()).unwrap();

@@ -33,7 +33,7 @@ impl Host {
         Ok(())
     }
 
-    fn step(&mut self, node: NodeId, input: Input<'_>) -> Result {
+    pub(crate) fn step(&mut self, node: NodeId, input: Input<'_>) -> Result {
         let (now, Some(member)) = (self.now(), self.members.get_mut(&node)) else { return Ok(()) };
         let (files, mut sync) = (self.files.entry(node).or_default(), None);
         for output in member.step_vec(now, input)? {

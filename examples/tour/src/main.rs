@@ -12,7 +12,7 @@ use museum::{Command, Museum, Response};
 use quorate::id::{ClientId, GroupId, NodeId};
 use quorate::lease::{self, Name, custody};
 use quorate::member::client::{Outcome, Refusal, Request};
-use quorate::member::{Client, Config, Keys, Node, Start};
+use quorate::member::{Client, Config, Input, Keys, Node, Start};
 use quorate::{crdt::Document, group::OPERATOR, rng::Rng, rules::RulesNumber, time::Span};
 
 type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
@@ -124,8 +124,9 @@ struct Tour {
 impl Tour {
     fn found(holders: [(ClientId, Name); 2]) -> Result<Self> {
         let key = |id: ClientId| Ed25519::of(id.number()).public();
-        let mut config =
-            Config::new(GroupId::new(1), (1..=5).map(node)).with_operator(key(OPERATOR));
+        let mut config = Config::new(GroupId::new(1), (1..=5).map(node))
+            .with_explicit_founding()
+            .with_operator(key(OPERATOR));
         let mut leases = custody::Config::new(lease::Config::default());
         for (client, holder) in holders {
             config = config.with_client(client, key(client));
@@ -135,7 +136,11 @@ impl Tour {
         let leases = lease::Custody::with_rules(leases, Default::default(), rules);
         let first_state = Museum { leases, visitors: Document::with_rules(rules) };
         let mut tour = Self { host: Host::default(), config, first_state, rng: Rng::new(1) };
-        (1..=5).try_for_each(|id| tour.start(NodeId::new(id))).map(|()| tour)
+        (1..=5).try_for_each(|id| tour.start(NodeId::new(id)))?;
+        // Once in the life of the group. Without this act, empty files found nothing.
+        tour.host.step(NodeId::new(1), Input::Found)?;
+        tour.wait_until(|it| it.members.values().all(|it| it.leader().is_some()))?;
+        Ok(tour)
     }
 
     fn start(&mut self, node: NodeId) -> Result {

@@ -91,6 +91,7 @@ impl Host {
         match packet.kind {
             Kind::Frame => self.step(member, Input::Frame { from: NodeId::new(from), bytes }),
             Kind::Request => self.step(member, Input::Request { from, bytes }),
+            Kind::Found if packet.from == STATION => self.step(member, Input::Found),
             Kind::NeedReport(number) => {
                 self.send(from, Kind::Report(number, self.report(member)), &[])
             }
@@ -102,7 +103,7 @@ impl Host {
     fn step<M: Modes>(&mut self, member: &mut Member<M>, input: Input<'_>) {
         let mut next = Some(input);
         while let Some((input, now)) = next.zip(self.clock.now()) {
-            // Only a member that has ended refuses these inputs, and it has said so.
+            // A member refuses these inputs only if it has ended, which it has said, or while it founds the group.
             let _ = member.step(now, input, self);
             next = self.files.done();
         }
@@ -117,7 +118,10 @@ impl Host {
     fn report<M: Modes>(&self, member: &Member<M>) -> Report {
         Report {
             is_running: member.status() == Status::Running,
-            has_lost_files: member.status() == Status::Stopped(Stop::LostDisk),
+            has_lost_files: matches!(
+                member.status(),
+                Status::Stopped(Stop::LostDisk | Stop::FoundedWithout)
+            ),
             leader: member.leader().map(NodeId::number),
             primary: member.primary().map(NodeId::number),
             liars: self.liars,
@@ -148,6 +152,7 @@ impl Outbox<Output> for Host {
             Output::Evidence { by, .. } => self.liars |= 1 << by.number().min(31),
             Output::Status(Status::Stopped(why @ Stop::NoRoom)) => or_halt(Err(why)),
             Output::Status(Status::Stopped(why)) => say!("{why}"),
+            Output::Founded(Err(why)) => say!("{why}"),
             Output::Foreign(node) => say!("node {node} has another configuration"),
             other => or_halt(self.files.perform(other)),
         }

@@ -42,6 +42,8 @@ pub enum Kind {
         /// Since the start: signatures checked and made, pages erased, and bytes written.
         work: [u32; 4],
     },
+    /// The workstation asks a board to found the group.
+    Found,
 }
 
 /// What a board says about itself.
@@ -67,7 +69,7 @@ pub struct Report {
 
 quorate::impl_codec!(enum Kind {
     0 => Frame, 1 => Request, 2 => Answer, 3 => NeedTime(asked), 4 => Time(asked, wall), 5 => NeedReport(number), 6 => Report(number, it),
-    7 => Pulse(micros), 8 => Asleep { frames, until, work },
+    7 => Pulse(micros), 8 => Asleep { frames, until, work }, 9 => Found,
 });
 quorate::impl_codec!(struct Report {
     is_running, has_lost_files, is_degraded, leader, primary, liars, parts, pressure, written, erased, statics, stack, program

@@ -10,7 +10,7 @@ mod plant;
 mod switch;
 
 use keys::Ed25519;
-use packet::{Report, STATION};
+use packet::{Kind, Report, STATION};
 use plant::{BOARDS, Command, ENGINEER, LIMITS, Plant};
 use quorate::member::client::{Outcome, Refusal, Request};
 use quorate::member::{Client, Config, Keys, Node};
@@ -54,7 +54,9 @@ struct Group {
 
 impl Group {
     fn found(program: &Path, folder: PathBuf, config: Config) -> Result<Self> {
-        let switch = Switch::new(program, folder)?;
+        let mut switch = Switch::new(program, folder)?;
+        switch.until("all boards have started", |_| true)?;
+        switch.send(0, Kind::Found, &[]);
         let mut it = Self { switch, config, parts: 0, doubtful: 0, pressure: 0 };
         it.agree().map(|_| it)
     }

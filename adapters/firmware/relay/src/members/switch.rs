@@ -77,7 +77,7 @@ impl Switch {
         self.boards.entry(packet.to).and_modify(|it| it.queue(packet));
     }
 
-    fn send(&mut self, to: u8, kind: Kind, bytes: &[u8]) {
+    pub fn send(&mut self, to: u8, kind: Kind, bytes: &[u8]) {
         self.deliver(&Packet { to, from: STATION, kind, bytes });
     }
 
