@@ -247,6 +247,11 @@ pub enum Ignored {
     NoGroup,
     /// The sender is a pending node, and runs with another key than the operator has listed. Add it again with its key.
     OtherKey,
+    /// The sender is a pending node, and its contacts have too few keys of the present members. Start it with these as its contacts.
+    OtherContacts,
+    /// It lists later members, and too few members that this node trusts have signed it. If this node was away for many changes, start it
+    /// with the present members as its contacts. Otherwise the sender lies.
+    UnknownSigners,
 }
 
 /// Why a member of a Byzantine group left a view.

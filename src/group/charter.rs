@@ -11,6 +11,7 @@ mod queue;
 mod requests;
 
 pub(super) use leader::Appointment;
+use newcomers::Unlisted;
 pub use newcomers::{Newcomer, PENDING};
 pub(super) use pause::Pause;
 pub(super) use requests::NAMED;
@@ -60,6 +61,7 @@ pub struct Charter<C, H> {
     /// Whether a successor takes its predecessor's slot if there is no other. The host must then end a council whose slots stay the same.
     pub(crate) replaces_in_place: bool,
     newcomers: List<Newcomer, PENDING>,
+    unlisted: Unlisted,
     opening: Opening<C>,
     /// The newest certified state, and the one before it.
     checkpoints: [Checkpoint; 2],
@@ -115,6 +117,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             most_seats: MOST.members,
             replaces_in_place: false,
             newcomers: List::new(),
+            unlisted: Unlisted::NONE,
             opening: Opening::first(),
             checkpoints: [Checkpoint::FIRST; 2],
             queue: List::new(),
@@ -477,7 +480,8 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             (self.pause, self.appointment).encode(sink)?;
             self.reported().iter().try_for_each(|it| self.notes.get(&it).copied().encode(sink))?;
         }
-        let has_version = self.version > 1 || !self.newcomers.is_empty();
+        let has_newcomers = !self.newcomers.is_empty() || self.unlisted != Unlisted::NONE;
+        let has_version = self.version > 1 || has_newcomers;
         if self.last_number > 0 || !self.followers.is_empty() || has_version {
             self.last_number.encode(sink)?;
             encode_list(&self.followers, sink)?;
@@ -485,8 +489,9 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         if has_version {
             self.version.encode(sink)?;
         }
-        if !self.newcomers.is_empty() {
+        if has_newcomers {
             encode_list(&self.newcomers, sink)?;
+            self.unlisted.encode(sink)?;
         }
         self.rules.encode_at_end(sink)
     }
@@ -531,6 +536,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         let version = if has_version { u32::decode(bytes)? } else { 1 };
         let has_newcomers = bytes.len() > 1;
         let newcomers = if has_newcomers { decode_list(bytes)? } else { List::new() };
+        let unlisted = if has_newcomers { Unlisted::decode(bytes)? } else { Unlisted::NONE };
         let rules = RulesNumber::decode_at_end(bytes)?;
         if is_numbered != (rules > RulesNumber::FIRST)
             || has_clients != (rules >= RulesNumber::THIRD)
@@ -538,7 +544,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             || has_pause != (rules >= RulesNumber::SEVENTH)
             || has_numbers != (last_number > 0 || !followers.is_empty() || has_version)
             || has_version != (version > 1 || has_newcomers)
-            || has_newcomers == newcomers.is_empty()
+            || has_newcomers == (newcomers.is_empty() && unlisted == Unlisted::NONE)
             || (has_newcomers && rules < RulesNumber::EIGHTH)
             || version == 0
             || due > queue.len()
@@ -550,6 +556,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         (self.members, self.generation, self.change) = (members, generation, change);
         (self.former, self.seats) = (former, seats);
         self.newcomers = newcomers;
+        self.unlisted = unlisted;
         (self.notes, self.pause, self.appointment) = (notes, pause, appointment);
         (self.opening, self.checkpoints) = (opening, checkpoints);
         (self.queue, self.due, self.followers, self.last_number) =

@@ -85,7 +85,7 @@ impl<C: Command> Decided<C> {
             self.opening = charter.opening().clone();
         }
         (self.members, self.former) = (charter.members(), charter.former());
-        self.awaited = charter.awaited();
+        self.awaited = charter.awaited(me);
         self.checkpoints = *charter.checkpoints();
         self.appointment = charter.appointment();
         self.queued = u32::try_from(charter.queue().len()).unwrap_or(0);

@@ -32,6 +32,35 @@ pub(super) fn bytes_of<const N: usize>(most: usize, it: Encoding<'_>) -> Option<
     (it(&mut bytes).is_ok() && bytes.len() <= most).then_some(bytes)
 }
 
+/// A part of an encoding.
+#[derive(Clone, Copy)]
+pub(super) struct Window {
+    pub(super) skipped: usize,
+    pub(super) most: usize,
+}
+
+struct Through<'a> {
+    window: Window,
+    sink: &'a mut dyn Sink,
+}
+
+impl Window {
+    pub(super) fn write(self, it: Encoding<'_>, sink: &mut dyn Sink) -> Result<(), NoRoom> {
+        it(&mut Through { window: self, sink })
+    }
+}
+
+impl Sink for Through<'_> {
+    fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
+        let Window { skipped, most } = &mut self.window;
+        let rest = bytes.get(*skipped..).unwrap_or_default();
+        let part = rest.get(..*most).unwrap_or(rest);
+        *skipped = skipped.saturating_sub(bytes.len());
+        *most = most.saturating_sub(part.len());
+        self.sink.put(part)
+    }
+}
+
 /// FNV-1a of the bytes so far. It finds damage, and no forgery.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Checksum(pub(super) u64);

@@ -54,6 +54,18 @@ pub enum Input<'a> {
     /// at each start. It needs the answers of all founders within 20 election timeouts. [`Output::Founded`] ends it, and until then a
     /// second one is refused. The act believes every founder, so a liar can prevent it, or let a founder with empty files begin.
     Found,
+    /// As [`Remove`](Self::Remove), but the old member stays until the new node votes. An old member that does not answer is removed as soon
+    /// as the new node asks to join. So the group never tolerates less than before. Give the request before you start the new node. That is
+    /// [pending](Member::pending) at this member, and its removal ends the request.
+    ///
+    /// Without a free slot, only a member that does not answer can be replaced. You may stop it if the others are a majority. Its slot is
+    /// free once all members know of the removal, so remove any other dead member too.
+    Replace {
+        /// The member that leaves. It may be dead.
+        old: NodeId,
+        /// Its successor, which may start later.
+        new: NodeId,
+    },
 }
 
 /// What the host of a [`Member`] must do or know. `Erase`, `Append` and `Sync` keep their order; the rest may be done at any time.
@@ -122,7 +134,8 @@ pub enum Output {
 pub enum Status {
     /// It waits for its first two syncs.
     Starting,
-    /// It waits for the [founding](Input::Found), until other members accept it, or for a last sync before it stops.
+    /// It waits for the [founding](Input::Found), until other members accept it, or for a last sync before it stops. A [`Hybrid`] member
+    /// also waits if it [cannot follow](event::Ignored::UnknownSigners) the changes of the members.
     Waiting,
     /// It takes part. The group may still lack a leader or a quorum.
     Running,

@@ -10,7 +10,7 @@ use super::frames::{Encoding, Fragment};
 use super::journal::Written;
 use super::mode::{Context, Drive, ForMerging, MERGES, Own, Run, capacities};
 use super::records::{Kind, Records};
-use super::requests::{Caller, MemberList, Reply};
+use super::requests::{Caller, MemberList, NeedEnd, Reply};
 use super::{ConfigError, Member, Mode, Output, RecoverError, Status, Stop};
 use crate::bounded::{List, Map, apart};
 use crate::codec::{Codec, Malformed, decode_all};
@@ -367,8 +367,14 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
     ) -> Result<(), Refused> {
         self.inner.feed(input, cx)
     }
-    fn remove(&mut self, node: NodeId, cx: &mut Context<'_>) -> Result<(), Refused> {
-        self.inner.remove(node, cx)
+    fn remove(&mut self, node: NodeId, successor: Option<NodeId>) -> Result<(), Refused> {
+        self.inner.remove(node, successor)
+    }
+    fn serve_end(&self, to: Caller, need: NeedEnd, cx: &mut Context<'_>) {
+        self.inner.serve_end(to, need, cx);
+    }
+    fn is_outdated(&self) -> bool {
+        self.inner.is_outdated()
     }
     fn take_signed(&mut self, from: Caller, bytes: &[u8], cx: &mut Context<'_>) {
         self.inner.take_signed(from, bytes, cx);

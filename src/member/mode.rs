@@ -4,7 +4,7 @@ use super::encoded::{Command, Encoded};
 use super::frames::{Encoding, Fragment};
 use super::journal::{Journal, Written};
 use super::records::{Kind, Records};
-use super::requests::{Caller, MemberList, Reply};
+use super::requests::{Caller, MemberList, NeedEnd, Reply};
 use super::waiting::Waiting;
 use super::{Config, ConfigError, Keys, Output, RecoverError, State, Status, Stop};
 use crate::bounded::List;
@@ -89,7 +89,10 @@ pub(super) trait Drive<S: State, K>: Sized {
         input: replica::Input<'_, Command>,
         cx: &mut Context<'_>,
     ) -> Result<(), Refused>;
-    fn remove(&mut self, node: NodeId, cx: &mut Context<'_>) -> Result<(), Refused>;
+    /// Removes a node, after its successor has come if it has one.
+    fn remove(&mut self, node: NodeId, successor: Option<NodeId>) -> Result<(), Refused>;
+    /// Answers a client that follows the members of a hybrid group.
+    fn serve_end(&self, _: Caller, _: NeedEnd, _: &mut Context<'_>) {}
     /// Handles a client's signed request.
     fn take_signed(&mut self, from: Caller, _: &[u8], cx: &mut Context<'_>) {
         cx.reply(from, Reply::Rejected);
@@ -131,6 +134,10 @@ pub(super) trait Drive<S: State, K>: Sized {
         None
     }
     fn is_degraded(&self) -> bool {
+        false
+    }
+    /// Whether the group seems to have members that this one cannot follow. A liar can cause that while the member knows no leader, so no protocol goes by it.
+    fn is_outdated(&self) -> bool {
         false
     }
 }

@@ -41,6 +41,8 @@ pub(super) enum Kind {
     Payload = 22,
     Executed = 23,
     CouncilState = 24,
+    /// An end from before the last one, which the member has fetched. An image has it among the other ends.
+    OlderEnd = 25,
     /// The document with the changes that the log lacks, and a later change of it.
     Document = 32,
     Change = 33,

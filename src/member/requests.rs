@@ -20,6 +20,9 @@ pub(super) const CRITICAL: usize = 8 << 10;
 /// Asks for the [`MemberList`] beside a ticket. A program with rules 7 ignores it.
 pub(super) const WITH_MEMBERS: &[u8] = &[1];
 
+/// Asks for a part of an end in the place of a ticket. [`NeedEnd`] follows. A program with rules 7 gives a ticket, which the client ignores.
+pub(super) const WITH_END: u8 = 2;
+
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Attempt {
     /// A random number of the client's start.
@@ -29,13 +32,13 @@ pub(super) struct Attempt {
 }
 
 impl Attempt {
-    /// That of a request which a member makes.
+    /// That of a request which a member makes, or which asks for an end.
     pub(super) const NONE: Self = Self { client: 0, number: 0 };
 }
 
 #[derive(Clone, Copy)]
 pub(super) enum Ask {
-    /// [`WITH_MEMBERS`] may follow.
+    /// [`WITH_MEMBERS`] or [`WITH_END`] may follow.
     Ticket,
     /// The session's first command follows, if a member has [asked](Reply::Busy) for it.
     Open(Ticket, ClientId),
@@ -78,6 +81,24 @@ pub(super) enum Reply {
     Foreign,
     /// A proof follows, and then the verdict that it signs.
     Signed,
+    /// An [`EndPart`] follows, and then its bytes.
+    End,
+}
+
+/// Asks for the first end of a council after a generation, of those since the client's newest contact has been a member.
+#[derive(Clone, Copy)]
+pub(super) struct NeedEnd {
+    pub(super) after: u32,
+    pub(super) newest: NodeId,
+    pub(super) offset: u32,
+}
+
+/// Where some bytes lie in the end that begins a generation.
+pub(super) struct EndPart {
+    pub(super) begins: u32,
+    pub(super) offset: u32,
+    /// That of the whole end.
+    pub(super) length: u32,
 }
 
 /// The members of a group with Raft alone. So a client follows their replacements.
@@ -132,6 +153,8 @@ pub(super) struct SignedDecree<P> {
 }
 
 impl_codec!(struct MemberList { as_of, nodes });
+impl_codec!(struct NeedEnd { after, newest, offset });
+impl_codec!(struct EndPart { begins, offset, length });
 impl_codec!(struct Attempt { client, number });
 impl_codec!(struct SignedDecree<P> { client, sequence, salt, decree, proof });
 impl_codec!(enum Change { 0 => Add(node, key), 1 => Remove(node), 2 => Replace { old, new, key } });
@@ -156,6 +179,7 @@ impl_codec!(enum Reply {
     8 => Unknown,
     9 => Foreign,
     10 => Signed,
+    11 => End,
 });
 
 /// What all signatures of a group are bound to.

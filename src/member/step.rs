@@ -5,11 +5,11 @@ use super::founding::{self, Founding};
 use super::frames::{Fragment, Head};
 use super::journal::Journal;
 use super::mode::{Context, Own, Run};
-use super::requests::{Ask, Caller, Reply, Unfit, WITH_MEMBERS};
+use super::requests::{Ask, Caller, Reply, Unfit, WITH_END, WITH_MEMBERS};
 use super::tickets::{Admission, Tickets};
 use super::{Input, Member, Mode, Output, Status};
 use crate::bounded::List;
-use crate::codec::{Codec, Malformed};
+use crate::codec::{Codec, Malformed, decode_all};
 use crate::event::{Event, Ignored, SteppedDown};
 use crate::id::NodeId;
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
@@ -82,8 +82,9 @@ impl<M: Mode> Member<M> {
                 }
             }
             (Input::Read(number), Status::Running) => cx.read(mode, number)?,
-            (Input::Remove(node), Status::Running) => mode.remove(node, cx)?,
-            (Input::Read(_) | Input::Remove(_), _) => {
+            (Input::Remove(node), Status::Running) => mode.remove(node, None)?,
+            (Input::Replace { old, new }, Status::Running) => mode.remove(old, Some(new))?,
+            (Input::Read(_) | Input::Remove(_) | Input::Replace { .. }, _) => {
                 return Err(Refused::NotLeader { leader: None });
             }
             (Input::Found, _) => founding.found(cx)?,
@@ -130,7 +131,11 @@ impl<M: Mode> Member<M> {
             founding.image(cx);
             mode.image(cx);
         });
-        let present = if founding.has_begun() { mode.status() } else { founding.status() };
+        let present = match mode.status() {
+            _ if !founding.has_begun() => founding.status(),
+            Status::Running if mode.is_outdated() => Status::Waiting,
+            other => other,
+        };
         if cx.has_halted {
             *status = Status::Stopped(unusable.unwrap_or(super::Stop::NoRoom));
             (cx.out)(Output::Status(*status));
@@ -158,7 +163,9 @@ fn await_last_sync(
 ) -> Result<(), Refused> {
     match input {
         Input::Synced(receipt) => cx.confirm_last(receipt),
-        Input::Read(_) | Input::Remove(_) => return Err(Refused::NotLeader { leader: None }),
+        Input::Read(_) | Input::Remove(_) | Input::Replace { .. } => {
+            return Err(Refused::NotLeader { leader: None });
+        }
         Input::Found => return Err(Refused::Stopped),
         Input::Tick | Input::Frame { .. } | Input::Request { .. } => {}
     }
@@ -240,6 +247,10 @@ fn serve(
     let command = List::copy_of(bytes).filter(|it| it.len() <= cx.own.config.longest_command());
     match (ask, admission, command, objection) {
         _ if group != cx.own.fingerprint => cx.reply(from, Reply::Foreign),
+        (Ask::Ticket, ..) if bytes.first() == Some(&WITH_END) => {
+            let (_, need): (u8, _) = decode_all(bytes)?;
+            mode.serve_end(from, need, cx);
+        }
         (Ask::Ticket, ..) => {
             let reply = Reply::Ticket { ticket: tickets.issue(), is_degraded: mode.is_degraded() };
             match mode.member_list(cx.own).filter(|_| bytes == WITH_MEMBERS) {

@@ -35,6 +35,21 @@ pub struct Newcomer {
 
 crate::impl_codec!(struct Newcomer { seat, replaces, witnesses });
 
+/// What a charter remembers of nodes that are neither pending nor in a seat. Zero stands for none.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Unlisted {
+    /// The highest id whose seat has a new owner. Pending nodes may arrive out of order, so no id in the seats need be higher.
+    highest: NodeId,
+    /// The last pending node that was taken off the list. The operator may repeat that request.
+    dismissed: NodeId,
+}
+
+crate::impl_codec!(struct Unlisted { highest, dismissed });
+
+impl Unlisted {
+    pub(super) const NONE: Self = Self { highest: NodeId::ZERO, dismissed: NodeId::ZERO };
+}
+
 /// What the opening that admits a newcomer decides.
 struct Admission {
     slot: Slot,
@@ -48,9 +63,32 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         &self.newcomers
     }
 
-    /// The pending nodes in their order. `None` stands for one that could not be admitted now, so that no epoch ends for it.
-    pub(in crate::group) fn awaited(&self) -> List<Option<NodeId>, PENDING> {
-        List::first_of(self.newcomers.iter().map(|it| self.admission(it).map(|_| it.seat.node)))
+    /// The pending nodes in their order. `None` stands for one that could not be admitted now, or that this member has named already. So no
+    /// epoch ends in vain.
+    pub(in crate::group) fn awaited(&self, by: Slot) -> List<Option<NodeId>, PENDING> {
+        let is_awaited = |it: &Newcomer| !it.witnesses.contains(by) && self.admission(it).is_some();
+        List::first_of(self.newcomers.iter().map(|it| is_awaited(it).then_some(it.seat.node)))
+    }
+
+    /// The highest id that has had a seat.
+    fn highest_id(&self) -> NodeId {
+        self.seats.iter().fold(self.unlisted.highest, |id, it| id.max(it.node))
+    }
+
+    /// Whether this node may have had a seat that has a new owner, as far as the charter can tell.
+    pub(crate) fn may_have_unlisted(&self, node: NodeId) -> bool {
+        node <= self.unlisted.highest
+    }
+
+    /// Whether this node was the last one that the operator has taken off the list.
+    fn has_dismissed(&self, node: NodeId) -> bool {
+        let has_seat = self.seats.iter().any(|it| it.node == node);
+        node != NodeId::ZERO && node == self.unlisted.dismissed && !has_seat
+    }
+
+    /// Whether the next opening changes the members or the pending nodes.
+    pub(crate) const fn plans_change(&self) -> bool {
+        self.change.is_some()
     }
 
     /// The slot of a node that is a member.
@@ -65,8 +103,8 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
     /// The newcomer takes a slot that was never used, or else that of the oldest former member, or else its predecessor's.
     fn admission(&self, newcomer: &Newcomer) -> Option<Admission> {
         let is_listed = self.seats.iter().any(|it| it.node == newcomer.seat.node);
-        let has_same_key = |it| self.seat_at(it).is_some_and(|it| it.key == newcomer.seat.key);
-        if is_listed || self.members.iter().any(has_same_key) {
+        // A node that found a former member's signature under its own key would stop, as if it had lost its disk.
+        if is_listed || self.seats.iter().any(|it| it.key == newcomer.seat.key) {
             return None;
         }
         let predecessor = newcomer.replaces.and_then(|it| self.slot_of_member(it));
@@ -111,7 +149,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
     fn list_newcomer(&mut self, new: Newcomer) -> Answer {
         let node = new.seat.node;
         let is_pending = self.newcomers.iter().any(|it| it.seat.node == node);
-        let has_new_id = is_pending || self.seats.iter().all(|it| it.node < node);
+        let has_new_id = is_pending || self.highest_id() < node;
         let has_predecessor = new.replaces.is_none_or(|it| self.slot_of_member(it).is_some());
         let stays = |it: &Newcomer| {
             it.seat.node != node && (new.replaces.is_none() || it.replaces != new.replaces)
@@ -133,12 +171,13 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
     /// Takes a pending node off the list.
     pub(crate) fn dismiss(&mut self, node: NodeId) -> Answer {
         let Some(it) = self.newcomers.iter().find(|it| it.seat.node == node) else {
-            return Answer::Taken;
+            return if self.has_dismissed(node) { Answer::Noted } else { Answer::Taken };
         };
         if self.is_admitted(it) {
             return Answer::Overtaken;
         }
         self.newcomers.retain(|it| it.seat.node != node);
+        self.unlisted.dismissed = node;
         self.end_epoch();
         Answer::Noted
     }
@@ -154,7 +193,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
 
     /// Counts a member's word for the pending nodes whose places in the list are the bits of `places`. One node is admitted at a time.
     pub(super) fn witness(&mut self, member: Slot, epoch: u32, places: u8) {
-        for (place, node) in self.awaited().iter().enumerate() {
+        for (place, node) in self.awaited(member).iter().enumerate() {
             let is_named = node.is_some() && places >> place & 1 == 1;
             if !is_named || epoch != self.opening.epoch || self.change.is_some() {
                 continue;
@@ -188,7 +227,10 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
                     return self.end_epoch();
                 }
                 match self.seats.get_mut(slot.position()) {
-                    Some(former) => *former = seat,
+                    Some(former) => {
+                        self.unlisted.highest = self.unlisted.highest.max(former.node);
+                        *former = seat;
+                    }
                     None => _ = self.seats.push(seat),
                 }
                 self.former = self.former.without(slot);

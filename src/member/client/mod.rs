@@ -2,11 +2,12 @@
 //!
 //! It has one request under way, repeats it as often as necessary, and reports one [`Outcome`]. Each command takes effect at most once.
 
+mod chain;
 mod normal;
 mod signed;
 
 use super::frames::{Encoding, bytes_of};
-use super::requests::{Ask, Attempt, CRITICAL, Change, Unfit, Verdict};
+use super::requests::{Ask, Attempt, CRITICAL, Change, Reply, Unfit, Verdict};
 use super::{Bytes, Config, ConfigError, Keys, NoKeys, PublicKey, State};
 use crate::codec::Codec;
 use crate::group::{Answer, OPERATOR};
@@ -93,7 +94,7 @@ pub enum Outcome<R> {
     Unmerged(R),
     /// The command has taken effect, as in either case above, but its response does not fit into a frame.
     ResponseTooLong,
-    /// The group has decided the change of its members, or had no need of it. A new node may still be [pending](super::Member::pending).
+    /// The change of the members is in force, through this request or an earlier one. A new node may still be [pending](super::Member::pending).
     Changed,
     /// The request has no effect.
     Refused(Refusal),
@@ -126,7 +127,7 @@ pub enum Refusal {
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Unavailable => "no member took the request in time; check that a quorum runs and can be reached, and ask again",
+            Self::Unavailable => "no member took the request in time; check that a quorum runs and can be reached, and ask again; if the members were replaced, give the client the present ones with `Config::with_contacts`",
             Self::NoQuorum => "the command needs a quorum, or the member has taken all changes that it may without one; ask again when more members run",
             Self::Invalid => "the members cannot decode the command; give them and the client the same state machine",
             Self::TooNew => "the command needs a higher version than the group has; upgrade and start the members that `Member::upgrade_held_by` names",
@@ -175,7 +176,7 @@ pub struct Client<S: State, K = NoKeys> {
     signing: Option<Signing<S::Response, K>>,
 }
 
-/// What does not change while a client runs.
+/// What does not change during a step, except that the contacts follow the members of a hybrid group.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 struct Own {
     config: Config,
@@ -227,7 +228,10 @@ impl<S: State> Client<S> {
     }
 
     /// The same client, which signs under an id that the members [list](Config::with_client), or as the [`OPERATOR`]. It believes what `f + 1`
-    /// contacts answer alike, so make a new client when the members have changed.
+    /// contacts answer alike, so its contacts must be all members of some time, and no pending node. Once one of them has left, it follows
+    /// the members through any node that knows more: up to 256 missed changes, each by the signatures of `f + 1` members that it trusts.
+    /// Its host must be able to reach the new members. While the group only grows, the client keeps its contacts and their `f`.
+    /// Without an allocator it does not follow, so make a new client when the members have changed.
     ///
     /// # Errors
     /// [`ConfigError`] if the group is no hybrid one.
@@ -249,6 +253,29 @@ impl<S: State, K: Keys> Client<S, K> {
         self.own.timeout = timeout;
         self
     }
+
+    fn hear(
+        &mut self,
+        now: Now,
+        from: NodeId,
+        mut bytes: &[u8],
+        out: &mut dyn FnMut(Output<S::Response>),
+    ) {
+        let Ok((attempt, reply)) = Codec::decode(&mut bytes) else { return };
+        let cx = &mut Context { now, own: &self.own, out };
+        self.normal.hear((from, attempt), reply, bytes, cx);
+        let Some(signing) = &mut self.signing else { return };
+        if !matches!(reply, Reply::End) {
+            return signing.hear((from, attempt), reply, bytes, cx);
+        }
+        signing.chain.hear(from, bytes, &signing.keys, cx);
+        if signing.chain.trust.nodes != self.own.config.contacts {
+            self.own.config.contacts = signing.chain.trust.nodes.clone();
+            let cx = &mut Context { now, own: &self.own, out };
+            self.normal.follow_contacts(cx);
+            signing.follow_contacts(cx);
+        }
+    }
 }
 
 impl<S: State, K: Keys> Machine for Client<S, K> {
@@ -263,17 +290,18 @@ impl<S: State, K: Keys> Machine for Client<S, K> {
     ) -> Result<(), Refused> {
         check_outbox(out, self.max_outputs())?;
         let is_busy = self.deadline().is_some();
-        let cx = &mut Context {
-            now: Now { mono: now.mono.max(self.now), ..now },
-            own: &self.own,
-            out: &mut |it| out.push(it),
-        };
+        let now = Now { mono: now.mono.max(self.now), ..now };
+        let out = &mut |it| out.push(it);
+        if let Input::Answer { from, bytes } = input {
+            self.hear(now, from, bytes, out);
+        }
+        let cx = &mut Context { now, own: &self.own, out };
         let encode = |most: usize, it: Encoding<'_>| {
             bytes_of(most.min(self.own.config.longest_command()), it).ok_or(Limit::BatchBytes)
         };
         let is_operator = self.signing.as_ref().is_some_and(|it| it.id == OPERATOR);
         match (input, &mut self.signing) {
-            (Input::Tick, _) => {}
+            (Input::Tick | Input::Answer { .. }, _) => {}
             (Input::Ask(_), _) if is_busy => return Err(Limit::Requests.into()),
             (Input::Ask(Request::Normal(it)), _) => {
                 self.normal.ask(encode(usize::MAX, encoding!(it))?, false, cx);
@@ -292,18 +320,18 @@ impl<S: State, K: Keys> Machine for Client<S, K> {
             }
             (Input::Ask(&Request::Replace { old, new, key }), Some(to)) if is_operator => {
                 to.ask(encode(CRITICAL, encoding!(Change::Replace { old, new, key }))?, cx);
+                to.needs_rules_8 = true;
             }
             (Input::Ask(_), _) => return Err(Refused::Meaningless),
-            (Input::Answer { from, mut bytes }, signing) => {
-                if let Ok((attempt, reply)) = Codec::decode(&mut bytes) {
-                    self.normal.hear((from, attempt), reply, bytes, cx);
-                    signing.iter_mut().for_each(|it| it.hear((from, attempt), reply, bytes, cx));
-                }
-            }
         }
         self.now = cx.now.mono;
         self.normal.settle(cx);
-        self.signing.iter_mut().for_each(|it| it.settle(cx));
+        if let Some(signing) = &mut self.signing {
+            signing.settle(cx);
+            if self.normal.deadline().or(signing.deadline()).is_some() {
+                signing.chain.settle(self.normal.nodes(), cx);
+            }
+        }
         Ok(())
     }
 

@@ -220,7 +220,7 @@ impl<R: Codec> Normal<R> {
                 (self.refusal, self.sent) = (Refusal::OtherConfig, None);
                 client::Reply::NotLeader { leader: None }
             }
-            (Reply::Ticket { .. } | Reply::Signed | Reply::Foreign, _)
+            (Reply::Ticket { .. } | Reply::Signed | Reply::End | Reply::Foreign, _)
             | (_, Some(Sent { stage: Stage::Knocking, .. })) => return,
             (Reply::Done, _) => {
                 self.ticket
@@ -295,21 +295,39 @@ impl<R: Codec> Normal<R> {
         self.place_of(node)
     }
 
-    /// Takes the members that the one at `by` has listed. New ones get the places of those that have left.
+    pub(super) fn nodes(&self) -> &[NodeId] {
+        &self.nodes
+    }
+
+    /// Takes the members that the one at `by` has listed.
     fn follow(&mut self, list: &MemberList, by: u8, cx: &mut Context<'_, R>) {
         if cx.own.may_lie() || list.as_of < self.nodes_as_of {
             return;
         }
         self.nodes_as_of = list.as_of;
+        self.take_members(&list.nodes, by, cx);
+    }
+
+    /// Takes the new contacts of a client with keys.
+    pub(super) fn follow_contacts(&mut self, cx: &mut Context<'_, R>) {
+        let members: List<_, { MOST.members }> =
+            List::first_of(cx.own.config.contacts.iter().map(|it| it.id));
+        let in_use = self.sent.map_or(u8::MAX, |it| it.place);
+        self.ticket = self.ticket.filter(|it| it.0 == in_use);
+        self.take_members(&members, in_use, cx);
+    }
+
+    /// New members get the places of those that have left, but not the place `by`.
+    fn take_members(&mut self, members: &[NodeId], by: u8, cx: &mut Context<'_, R>) {
         // The contacts may be newer than the list of a member that is cut off.
         let contacts = &cx.own.config.contacts;
         let is_contact = |node| contacts.iter().any(|it| it.id == node);
-        for &node in list.nodes.iter() {
+        for &node in members {
             if self.place_of(node).is_some() {
                 continue;
             }
             let mut others = self.nodes.iter_mut().enumerate().filter(|it| it.0 != usize::from(by));
-            match others.find(|it| !list.nodes.contains(it.1) && !is_contact(*it.1)) {
+            match others.find(|it| !members.contains(it.1) && !is_contact(*it.1)) {
                 Some((_, former)) => *former = node,
                 None => _ = self.learn(node, by, cx),
             }

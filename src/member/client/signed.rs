@@ -1,5 +1,6 @@
 //! Sends signed requests: the [broadcasting client](crate::client::broadcast) with signatures, and with numbers that it learns from the members.
 
+use super::chain::Chain;
 use super::{Context, Outcome, Output, Own, Refusal};
 use crate::bounded::{List, Map};
 use crate::client::broadcast::{self, Answer, Input, Kind};
@@ -23,7 +24,8 @@ use crate::time::Instant;
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Signing<R, K> {
     pub(super) id: ClientId,
-    keys: K,
+    pub(super) keys: K,
+    pub(super) chain: Chain,
     identity: Digest,
     attempt: Attempt,
     /// The highest number that this client has used or learned, and whether the next one is probably free.
@@ -32,6 +34,8 @@ pub(super) struct Signing<R, K> {
     decree: List<u8, DECREE>,
     /// Why members have refused the request, while the client withdraws it.
     refusal: Option<Refusal>,
+    /// Whether a council with lower rules does not allow the request.
+    pub(super) needs_rules_8: bool,
     gives_up_at: Instant,
     round: Option<Round<R>>,
 }
@@ -53,12 +57,14 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
         Self {
             id,
             keys,
+            chain: Chain::new(&own.config),
             identity,
             attempt,
             last: 0,
             is_numbered: false,
             decree: List::new(),
             refusal: None,
+            needs_rules_8: false,
             gives_up_at: Instant::ORIGIN,
             round: None,
         }
@@ -72,6 +78,7 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
         let decree = Decree::Critical(Command::Whole(command));
         self.decree = bytes_of(DECREE, encoding!(decree)).unwrap_or_default();
         self.refusal = None;
+        self.needs_rules_8 = false;
         self.gives_up_at = cx.now.mono.after(cx.own.timeout);
         self.begin(cx);
     }
@@ -98,8 +105,7 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
                 self.is_numbered = false;
                 self.begin(cx);
             }
-            // Only a replacement below rules 8 gets this answer.
-            (Ok(Verdict::Said(crate::group::Answer::NotAllowed)), None) if self.id == OPERATOR => {
+            (Ok(Verdict::Said(crate::group::Answer::NotAllowed)), None) if self.needs_rules_8 => {
                 self.end(Outcome::Refused(Refusal::TooNew), cx);
             }
             (Ok(Verdict::Unfit(why)), None) => self.withdraw(why.refusal(), cx),
@@ -123,6 +129,17 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
             return self
                 .end(Outcome::Refused(Refusal::Council(crate::group::Answer::TooLarge)), cx);
         };
+        self.broadcast(name, frame, cx);
+    }
+
+    /// Sends what is under way to the new contacts. It keeps its number and its name, so it takes effect at most once.
+    pub(super) fn follow_contacts(&mut self, cx: &mut Context<'_, R>) {
+        if let Some(Round { name, frame, .. }) = self.round.take() {
+            self.broadcast(name, frame, cx);
+        }
+    }
+
+    fn broadcast(&mut self, name: Digest, frame: Bytes, cx: &mut Context<'_, R>) {
         let (members, give_up) =
             (Members::first(cx.own.config.contacts.len()), self.gives_up_at.since(cx.now.mono));
         let machine = broadcast::Client::new(broadcast::Config {

@@ -10,6 +10,7 @@ use crate::council::member::{Joining, Scoped};
 use crate::group::Mode;
 use crate::group::wiring::Governing;
 use crate::id::{Members, NodeId, Slot};
+use crate::member::config::slot_among;
 use crate::member::mode::{Context, Run};
 use crate::member::records::Kind;
 use crate::member::{Keys, State};
@@ -24,7 +25,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         let was_member = charter.former().contains(ring.me);
         let has_new_owner = charter.members().contains(ring.me) && !was_member;
         let leaving = Phase::Leaving(Members::NONE, Instant::ORIGIN);
-        match self.constitution().slot_of(me).map(|it| ring.bounds.members.contains(it)) {
+        // The charter may have given the slot to a successor, while its council still needs this member.
+        match slot_among(&ring.nodes, me).map(|it| ring.bounds.members.contains(it)) {
             Some(true) if self.has_joined => Phase::Beginning(self.generations.joined_with),
             Some(true) => Phase::Asking(Joining::default()),
             Some(false) if self.has_joined && was_member => leaving,
@@ -107,12 +109,14 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         Ok(())
     }
 
+    /// Whether this member has the entries up to the opening of this epoch.
+    pub(super) fn holds(&self, epoch: u32) -> bool {
+        self.has_log() && self.group.opening().epoch >= epoch && self.group.mode() != Mode::Behind
+    }
+
     /// Tells a removed member that this one no longer needs it.
     pub(super) fn release(&self, node: NodeId, epoch: u32, cx: &mut Context<'_>) {
-        if self.has_log()
-            && self.group.opening().epoch >= epoch
-            && self.group.mode() != Mode::Behind
-        {
+        if self.holds(epoch) {
             cx.send(node, encoding!(Topic::Holds(epoch)));
         }
     }

@@ -67,9 +67,10 @@ impl<K: Keys> Constitution<K> {
 
     /// Whether the group may have had this node. Only a full list of seats forgets nodes.
     fn may_have_had(&self, node: NodeId) -> bool {
-        let nodes = self.nodes();
-        let is_full = nodes.len() == self.slots.len();
-        nodes.iter().any(|it| it.id == node || (is_full && node < it.id))
+        let is_later = self.founders.iter().all(|it| it.id < node);
+        self.founders.iter().any(|it| it.id == node)
+            || self.slot_of(node).is_some()
+            || (is_later && self.charter.may_have_unlisted(node))
     }
 
     /// Makes a change under rules 8, with which a new node is pending at first.
@@ -95,11 +96,8 @@ impl<K: Keys> Constitution<K> {
     fn remove(&mut self, request: (ClientId, u64), at: Position, node: NodeId) -> Answer {
         let pending = self.charter.pending();
         let has_pending = !pending.is_empty();
-        if pending.iter().any(|it| it.seat.node == node) {
+        if pending.iter().any(|it| it.seat.node == node) || !self.may_have_had(node) {
             return self.charter.dismiss(node);
-        }
-        if !self.may_have_had(node) {
-            return Answer::Taken;
         }
         match self.change_at_once(request, at, &Change::Remove(node)) {
             // The operator has added a node first, as the other answer advises.

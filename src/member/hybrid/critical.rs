@@ -8,7 +8,7 @@ use crate::bounded::{List, Map};
 use crate::codec::{Codec, decode_all};
 use crate::council::Work;
 use crate::council::member::{Host, Packet};
-use crate::group::wiring::Wiring;
+use crate::group::wiring::{Governing, Wiring};
 use crate::group::{Answer, OPERATOR, client_of};
 use crate::id::{ClientId, Digest, EntryId, Index, Slot};
 use crate::limits::MOST;
@@ -32,7 +32,7 @@ pub(super) struct Callers {
 }
 
 impl<K: Keys> Surroundings<K> {
-    /// The council has executed a request. An accepted command is answered once it has taken effect here.
+    /// The council has executed a request. An accepted command, and a change of the members, is answered once it has taken effect here.
     pub(super) fn take_answer(
         &mut self,
         request: (ClientId, Digest),
@@ -41,7 +41,10 @@ impl<K: Keys> Surroundings<K> {
         cx: &mut Context<'_>,
     ) {
         match self.callers.all.get_mut(&request.0).filter(|it| it.1 == request.1) {
-            Some(it) if answer == Answer::Accepted => {
+            Some(it)
+                if answer == Answer::Accepted
+                    || (request.0, answer) == (OPERATOR, Answer::Noted) =>
+            {
                 (it.2, self.callers.checked_at) = (Some(at), None);
             }
             _ => self.conclude(request, &Verdict::<()>::Said(answer), cx),
@@ -167,6 +170,18 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         if let Some(request) = self.host.ring.decode(&cx.own.config, signed) {
             self.host.with(cx).send(self.council.others(), Packet::Request(&request.signed));
             self.take_request(self.host.ring.me, request, cx);
+        }
+    }
+
+    /// Answers the operator once the next council has begun, and this member of it holds the opening. Until `f + 1` do, the group may need
+    /// the members that leave.
+    pub(super) fn answer_operator(&mut self, cx: &mut Context<'_>) {
+        let Some(&(_, name, Some(_))) = self.host.callers.all.get(&OPERATOR) else { return };
+        let charter = self.constitution().charter();
+        let ring = &self.host.ring;
+        let is_in_force = !charter.plans_change() && charter.generation() == ring.generation();
+        if is_in_force && ring.is_member(cx.own.node) && self.holds(charter.opening().epoch) {
+            self.host.conclude((OPERATOR, name), &Verdict::<()>::Said(Answer::Noted), cx);
         }
     }
 

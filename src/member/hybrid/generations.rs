@@ -1,80 +1,87 @@
 //! Each change of the members ends a council, and the next *generation* of it begins from the last state. The group goes on meanwhile.
 //!
-//! A member keeps the signed ends, for nodes that were away or are new. It believes an end if more of the members that it trusts have
-//! signed it than may lie. It trusts the members of its generation, and its contacts if it has no generation or they are newer.
+//! A member keeps the signed [ends](super::ends), for nodes that were away or are new. It believes an end if more of the members that it
+//! trusts have signed it than may lie. It trusts the members of its generation, and its contacts if they are newer. Without a seat it has only its [`Trust`].
 
 use super::constitution::Constitution;
-use super::keyring::state_digest;
+use super::ends::{End, Ends};
 use super::messages::Topic;
 use super::recovery::new_council;
-use super::{Hybrid, Phase};
-use crate::bounded::{List, Map, Ring, apart};
-use crate::certificates::SignedStable;
+use super::{Hybrid, Phase, Trust};
+use crate::bounded::{List, Map, apart};
 use crate::codec::{Malformed, decode_all};
-use crate::council::Council;
-use crate::council::member::StateBytes;
+use crate::event::{Event, Ignored};
+use crate::group::PENDING;
 use crate::group::wiring::{Governing, Wiring};
 use crate::id::{Index, NodeId};
-use crate::limits::{MOST, by_backend};
+use crate::limits::MOST;
 use crate::member::mode::Context;
 use crate::member::records::Kind;
-use crate::member::{ConfigError, Keys, PublicKey, RecoverError, State, log};
-use crate::pbft::Statement;
+use crate::member::requests::NeedEnd;
+use crate::member::{Config, ConfigError, Keys, PublicKey, RecoverError, State, log};
 use crate::quorum;
-use crate::state_machine::StateMachine;
 use crate::time::Instant;
-
-/// How many ends a member keeps. A node that has missed more needs the present members as its contacts.
-const ENDS: usize = by_backend(256, 2);
-
-/// The last state of a council, with the signatures of its checkpoint.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub(super) struct End<P> {
-    pub(super) proof: SignedStable<P>,
-    pub(super) state: StateBytes,
-}
-
-crate::impl_codec!(struct End<P> { proof, state });
-
-impl<P> End<P> {
-    pub(super) fn restore<K: Keys>(&self, into: &mut Constitution<K>) -> Result<(), Malformed> {
-        into.restore(Council::<Constitution<K>>::state_in(&self.state)?)
-    }
-}
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Generations<P> {
-    /// Each with the generation that it begins, and the highest id of a member up to there.
-    pub(super) ends: Ring<(u32, NodeId, End<P>), ENDS>,
+    pub(super) ends: Ends<P>,
+    /// Whom this node takes for the members until it has a seat.
+    pub(super) trust: Trust,
+    /// The pending nodes whose proof this member waits for.
+    pub(super) challenged: List<NodeId, PENDING>,
     /// The first generation that this member knows itself to be in.
     pub(super) seated_in: u32,
     /// The record by which it has joined in this run, or zero.
     pub(super) joined_with: u64,
-    /// Until when each node of another generation gets no further message about that.
-    pauses: Map<NodeId, Instant, { 2 * MOST.members }>,
+    /// Whether it has got a later end that it cannot believe, and has known no leader since.
+    pub(super) is_outdated: bool,
+    /// Those of the nodes of other generations.
+    pub(super) pauses: Pauses,
 }
 
 impl<P> Generations<P> {
     #[inline(always)]
-    pub(super) const fn new(seated_in: u32) -> Self {
-        Self { ends: Ring::new(), seated_in, joined_with: 0, pauses: Map::new() }
+    pub(super) fn new(seated_in: u32, config: &Config) -> Self {
+        Self {
+            ends: Ends::new(),
+            trust: Trust::in_contacts(config),
+            challenged: List::new(),
+            seated_in,
+            joined_with: 0,
+            is_outdated: false,
+            pauses: Pauses::new(),
+        }
     }
+}
 
-    pub(super) fn is_paused(&mut self, node: NodeId, now: Instant) -> bool {
-        self.pauses.retain(|_, until| now < *until);
-        self.pauses.get(&node).is_some()
+/// Until when each node gets no further message of one kind.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Pauses(Map<NodeId, Instant, { 2 * MOST.members }>);
+
+impl Pauses {
+    pub(super) const fn new() -> Self {
+        Self(Map::new())
     }
 
     /// A node that finds no room has no pause.
     pub(super) fn pause(&mut self, node: NodeId, until: Instant) {
-        let _ = self.pauses.insert(node, until);
+        let _ = self.0.insert(node, until);
     }
 
-    pub(super) fn keep<K: Keys>(&mut self, end: End<P>, next: &Constitution<K>) {
-        self.ends.drop_front(usize::from(self.ends.room() == 0));
-        let highest = self.ends.last().map_or(NodeId::ZERO, |it| it.1).max(next.newest());
-        let _ = self.ends.push((next.charter().generation(), highest, end));
+    /// Whether a node may get a message now. If so, its pause begins.
+    pub(super) fn take_turn(&mut self, node: NodeId, cx: &Context<'_>) -> bool {
+        let until = cx.now.mono.after(cx.own.config.timeout.divided(4));
+        self.0.retain(|_, until| cx.now.mono < *until);
+        self.0.get(&node).is_none() && self.0.insert(node, until).is_ok()
     }
+}
+
+/// What an end means for a member.
+enum News {
+    None,
+    Signed,
+    /// Too few of the members that it trusts have signed.
+    Unproven,
 }
 
 impl<S: State, K: Keys> Hybrid<S, K> {
@@ -88,73 +95,120 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         &mut self,
         node: NodeId,
         theirs: Option<u32>,
+        outsider: Option<NeedEnd>,
         cx: &mut Context<'_>,
     ) {
-        let (own, Generations { ends, pauses, .. }) = (self.generation(), &mut self.generations);
-        let next = ends.iter().find(|it| Some(it.0) > theirs && node <= it.1);
-        pauses.retain(|_, until| cx.now.mono < *until);
-        if (theirs > own || next.is_some())
-            && pauses.get(&node).is_none()
-            && pauses.insert(node, cx.now.mono.after(cx.own.config.timeout.divided(4))).is_ok()
-        {
-            let Some((first, _, end)) = next else {
-                return cx.send(node, encoding!(Topic::NeedEnd(own)));
-            };
-            cx.send(node, encoding!(Topic::End, end));
-            // The node may trust no signer of that one, because it lacks the ends before, or has only the present members as contacts.
-            if let Some((.., newest)) =
-                ends.last().filter(|it| it.0 > *first && theirs != first.checked_sub(1))
-            {
-                cx.send(node, encoding!(Topic::End, newest));
+        let own = self.generation();
+        let differ = theirs > own || self.generations.ends.next_for(node, theirs).is_some();
+        if !(differ || outsider.is_some()) || !self.generations.pauses.take_turn(node, cx) {
+            return;
+        }
+        if let Some(need) = outsider {
+            self.answer_outsider(node, need, cx);
+        }
+        if theirs > own {
+            return self.ask_for_end(node, cx);
+        }
+        let ends = &self.generations.ends;
+        let Some(next) = ends.next_for(node, theirs) else { return };
+        cx.send(node, encoding!(Topic::End, next.end));
+        // The node may trust no signer of that one, because it lacks the ends before, or has only the present members as contacts.
+        let has_gap = theirs != next.begins.checked_sub(1);
+        if let Some(last) = ends.all().last().filter(|it| has_gap && it.begins > next.begins) {
+            cx.send(node, encoding!(Topic::End, last.end));
+        }
+    }
+
+    /// All members that this one knows may have left. So without a leader it also asks the contacts that have joined after them.
+    pub(super) fn look_for_later_members(&mut self, cx: &mut Context<'_>) {
+        if self.group.replica().raft().leader().is_some() {
+            self.generations.is_outdated = false;
+            return;
+        }
+        let own = cx.own;
+        for contact in own.config.contacts.iter() {
+            if self.is_later(contact.id) && self.generations.pauses.take_turn(contact.id, cx) {
+                self.ask_for_end(contact.id, cx);
             }
         }
     }
 
+    fn is_later(&self, node: NodeId) -> bool {
+        self.host.ring.nodes.iter().all(|known| known.id < node)
+    }
+
     #[cfg_attr(not(feature = "alloc"), inline(never))]
-    pub(super) fn hear_end(&mut self, bytes: &[u8], cx: &mut Context<'_>) -> Result<(), Malformed> {
-        let end = decode_all::<End<K::Proof>>(bytes)?;
-        if self.is_led_on_by(&end, cx)? {
-            self.enter(end, cx).map_err(|_| Malformed)?;
+    pub(super) fn hear_end(
+        &mut self,
+        from: NodeId,
+        bytes: &[u8],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Malformed> {
+        match self.take_end(from, bytes, cx)? {
+            News::None if self.generation().is_none() => {
+                self.generations.trust.follow(bytes, &cx.own.config, &self.host.ring.keys);
+            }
+            News::None | News::Signed => {}
+            News::Unproven => {
+                self.generations.is_outdated = true;
+                cx.event(Event::Unheeded { from, why: Ignored::UnknownSigners });
+            }
         }
         Ok(())
     }
 
-    /// Whether an end is news for this member. Fails if it is, and lacks the signatures.
     #[inline(never)]
-    fn is_led_on_by(&self, end: &End<K::Proof>, cx: &Context<'_>) -> Result<bool, Malformed> {
-        let (ring, SignedStable { stable, certificate }) = (&self.host.ring, &end.proof);
+    fn take_end(
+        &mut self,
+        from: NodeId,
+        bytes: &[u8],
+        cx: &mut Context<'_>,
+    ) -> Result<News, Malformed> {
+        let end = decode_all::<End<K::Proof>>(bytes)?;
+        let news = self.judge(from, &end, cx)?;
+        if matches!(news, News::Signed) {
+            self.enter(end, cx).map_err(|_| Malformed)?;
+        }
+        Ok(news)
+    }
+
+    #[inline(never)]
+    fn judge(
+        &self,
+        from: NodeId,
+        end: &End<K::Proof>,
+        cx: &Context<'_>,
+    ) -> Result<News, Malformed> {
+        let ring = &self.host.ring;
         let mut next = Constitution::<K>::new(&cx.own.config);
         end.restore(&mut next)?;
         let ended = next.charter().generation().checked_sub(1).ok_or(Malformed)?;
         let (contacts, has_seat) = (&cx.own.config.contacts, self.generation().is_some());
         let is_listed = next.slot_of(cx.own.node).is_some() && cx.own.node <= next.newest();
         if self.generation().map_or(!is_listed, |own| ended < own) {
-            return Ok(false);
+            return Ok(News::None);
         }
         // Older contacts may have left long ago, and their keys may be anybody's.
-        let are_newer =
-            !has_seat || contacts.iter().any(|it| ring.nodes.iter().all(|known| known.id < it.id));
+        let are_newer = has_seat && contacts.iter().any(|it| self.is_later(it.id));
         let trusted: [List<PublicKey, { MOST.members }>; 2] = [
-            List::first_of(
-                ring.bounds.members.iter().filter(|_| has_seat).filter_map(|it| ring.key_at(it)),
-            ),
+            if has_seat {
+                List::first_of(ring.bounds.members.iter().filter_map(|it| ring.key_at(it)))
+            } else {
+                self.generations.trust.keys()
+            },
             List::first_of(contacts.iter().filter(|_| are_newer).filter_map(|it| it.key)),
         ];
-        let has_signed = |key: &&PublicKey| {
-            let mut all = stable.signers.iter().zip(certificate.signatures.iter());
-            let own = all.find(|it| next.node_at(it.0).and_then(|it| it.key) == Some(**key));
-            own.is_some_and(|(slot, proof)| {
-                ring.has_signed(key, ended, (Statement::Checkpoint(stable.checkpoint), slot, proof))
-            })
+        let [members, _] = &trusted;
+        let (keys, scope) = (&ring.keys, ring.scope);
+        // A correct member of the council has all signatures, and a newcomer may need each of them.
+        let is_fellow = self.generation() == Some(ended) && ring.is_member(from);
+        let is_signed = if is_fellow {
+            end.signers(&next, members, keys, scope) >= quorum::byzantine(members.len())
+        } else {
+            trusted.iter().any(|it| end.is_signed(&next, it, keys, scope))
+                && end.is_whole(&next, keys, scope)
         };
-        let state = state_digest::<K>(&end.state);
-        if !trusted.iter().any(|keys| {
-            let signers = keys.iter().filter(has_signed).count();
-            end.proof.vouches_for(state, signers, quorum::liars(keys.len()))
-        }) {
-            return Err(Malformed);
-        }
-        Ok(true)
+        Ok(if is_signed { News::Signed } else { News::Unproven })
     }
 
     /// Goes on to the next council if this one has ended, and its last checkpoint is stable. Returns whether it did.
@@ -196,7 +250,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         // A correct member has made this state, and it was read above.
         cx.has_halted |= self.council.resume([(end.proof.stable.checkpoint, &*end.state)]).is_err();
         self.council.inherit(legacy);
-        self.generations.keep(end, &next);
+        self.generations.ends.keep(end, &next);
+        self.generations.is_outdated = false;
         self.host.ring.follow(&self.council);
         self.agreement.renumber(self.host.ring.me);
         apart(|| self.wiring = Wiring::new(self.host.ring.me, self.council.others()));

@@ -6,9 +6,9 @@ use crate::codec::{Codec, Count, decode_all};
 use crate::council::member::{CheckedRequest, Decoded, Payload, PayloadBytes, SignedRequest};
 use crate::council::{Request, Work};
 use crate::group::{Decree, OPERATOR, client_of};
-use crate::id::{ClientId, Digest, Slot};
+use crate::id::{ClientId, Digest, NodeId, Slot};
 use crate::limits::{MOST, PAYLOAD};
-use crate::member::config::Nodes;
+use crate::member::config::{Nodes, slot_among};
 use crate::member::encoded::Command;
 use crate::member::frames::bytes_of;
 use crate::member::keys::hash;
@@ -38,6 +38,15 @@ pub(super) fn state_digest<K: Keys>(bytes: &[u8]) -> Digest {
     hash::<K>("state:", &|sink| sink.put(bytes))
 }
 
+/// What a member signs for a statement.
+pub(super) fn name_of_statement<K: Keys>(
+    scope: &Scope,
+    said: &Statement<'_>,
+    from: Slot,
+) -> Digest {
+    hash::<K>("", &|sink| said.signed_bytes(scope, from, sink))
+}
+
 impl<K: Keys> Keyring<K> {
     pub(super) const fn generation(&self) -> u32 {
         self.scope.epoch
@@ -47,10 +56,12 @@ impl<K: Keys> Keyring<K> {
         self.nodes.get(slot.position()).filter(|_| self.bounds.members.contains(slot))?.key
     }
 
+    pub(super) fn is_member(&self, node: NodeId) -> bool {
+        slot_among(&self.nodes, node).is_some_and(|it| self.bounds.members.contains(it))
+    }
+
     fn name_in(&self, generation: u32, said: &Statement<'_>, from: Slot) -> Digest {
-        hash::<K>("", &|sink| {
-            said.signed_bytes(&Scope { epoch: generation, ..self.scope }, from, sink)
-        })
+        name_of_statement::<K>(&Scope { epoch: generation, ..self.scope }, said, from)
     }
 
     /// Whether a key has signed something in any one council of this group.

@@ -5,7 +5,7 @@ use super::council::Subject;
 use super::upgrade::admits_entry;
 use super::{Hybrid, Phase};
 use crate::bounded::{List, apart};
-use crate::codec::{Codec, Malformed};
+use crate::codec::{Codec, Malformed, decode_all};
 use crate::event::{Event, Ignored};
 use crate::group::wiring::{Next, Place};
 use crate::group::{Checkpoint, Fetch, Group, HeldBack, Input, Output, Segment};
@@ -42,12 +42,18 @@ pub(super) enum Topic {
     Question(u32),
     /// The answer to that, for the generation and the run that have asked.
     Testimony(u32, u64),
-    /// Asks for the end of this generation, or for the one that has made the sender a member. A newcomer's proof follows then.
+    /// Asks for the end of this generation, or for the one that has made the sender a member. A `NeedEnd` of [`requests`](crate::member::requests) may follow then.
     NeedEnd(Option<u32>),
     End,
     /// A removed member asks whether the receiver holds the opening of this epoch or a later one; and the answer that it does.
     MayLeave(u32),
     Holds(u32),
+    /// Asks for the end that begins this generation, and for those before it; and some of them, the newest first. These need rules 8.
+    NeedOlderEnds(u32),
+    OlderEnds,
+    /// Asks a pending node to show that it can take part; and its answer.
+    Challenge,
+    Proof,
 }
 
 crate::impl_codec!(enum Topic {
@@ -66,6 +72,10 @@ crate::impl_codec!(enum Topic {
     12 => End,
     13 => MayLeave(epoch),
     14 => Holds(epoch),
+    15 => NeedOlderEnds(newest),
+    16 => OlderEnds,
+    17 => Challenge,
+    18 => Proof,
 });
 
 /// The outputs of the group that wait for the end of the step.
@@ -151,15 +161,22 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             in_council,
             slot.filter(|it| members.and(former).contains(*it)),
         ) {
-            (Topic::End, ..) => self.hear_end(bytes, cx)?,
-            (Topic::NeedEnd(theirs), ..) => {
-                self.hear_newcomer(node, bytes, cx)?;
-                self.compare_generations(node, theirs, cx);
+            (Topic::End, ..) => self.hear_end(node, bytes, cx)?,
+            (Topic::NeedOlderEnds(newest), Some(_), _) => self.send_older_ends(node, newest, cx),
+            (Topic::OlderEnds, Some(from), _) => {
+                while !bytes.is_empty() {
+                    self.hear_older_end(from, &mut bytes, cx)?;
+                }
             }
+            (Topic::NeedEnd(theirs), ..) => {
+                self.compare_generations(node, theirs, decode_all(bytes).ok(), cx);
+            }
+            (Topic::Challenge, ..) => self.answer_challenge(node, cx),
+            (Topic::Proof, ..) => self.hear_newcomer(node, bytes, cx)?,
             (
                 Topic::Council(theirs, _) | Topic::Question(theirs) | Topic::Testimony(theirs, _),
                 ..,
-            ) if Some(theirs) != own => self.compare_generations(node, Some(theirs), cx),
+            ) if Some(theirs) != own => self.compare_generations(node, Some(theirs), None, cx),
             (Topic::MayLeave(epoch), ..) => self.release(node, epoch, cx),
             (Topic::Holds(epoch), Some(from), _) => self.count_holder(from, epoch),
             (Topic::Question(_), Some(from), _) => self.testify(from, run, cx),
@@ -173,7 +190,13 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             _ if !self.has_log() => {}
             (Topic::Merging, _, Some(from)) => return Ok(Some((from, bytes))),
             (topic, _, Some(from)) => self.hear_group(from, topic, bytes, cx)?,
-            (.., None) => cx.event(Event::Unheeded { from: node, why: Ignored::Stranger }),
+            (.., None) => {
+                cx.event(Event::Unheeded { from: node, why: Ignored::Stranger });
+                // It may be a later member. An idle council sends nothing that would show its generation.
+                if self.generations.pauses.take_turn(node, cx) {
+                    self.ask_for_end(node, cx);
+                }
+            }
         }
         Ok(None)
     }

@@ -4,6 +4,7 @@ mod admission;
 mod constitution;
 mod council;
 mod critical;
+mod ends;
 mod generations;
 mod keyring;
 #[cfg(feature = "__simulator")]
@@ -15,6 +16,7 @@ mod recovery;
 #[cfg(test)]
 #[cfg(not(feature = "alloc"))]
 mod tests;
+mod trust;
 mod upgrade;
 
 use super::encoded::{Command, Encoded};
@@ -22,7 +24,7 @@ use super::frames::{Encoding, Fragment, Fragments};
 use super::journal::Written;
 use super::mode::{Context, Drive, ForMerging, Own, Run, capacities};
 use super::records::Records;
-use super::requests::{Caller, SignedDecree};
+use super::requests::{Caller, NeedEnd, SignedDecree};
 use super::{Keys, Mode, RecoverError, State, Status, Stop, keys::HashOf};
 use crate::bounded::{List, apart};
 use crate::codec::Malformed;
@@ -39,6 +41,7 @@ use constitution::Constitution;
 use council::Surroundings;
 use generations::Generations;
 use messages::{Topic, step_group};
+pub(super) use trust::Trust;
 
 /// How often the two machines take turns in one step at most. What is left makes the next step due at once.
 const TURNS: usize = 64;
@@ -57,8 +60,10 @@ type CouncilOf<K> =
 ///
 /// To add a node, start it with the present members as its [contacts](super::Config::with_contacts), and let the operator
 /// [add](super::client::Request::Add) it. The node is [pending](super::Member::pending), and counts toward no quorum, until `f + 1` members have
-/// seen that it runs with the listed key. A [replacement](super::client::Request::Replace) removes the predecessor in the same step, and needs no
-/// free slot. Below [rules 8](crate::rules) an added node counts at once, and is one of the `f` faulty members until it runs.
+/// seen that it runs with the listed key, hears them, and knows their keys. A [replacement](super::client::Request::Replace) removes the predecessor in the same step, and needs no
+/// free slot. Members keep the signed proofs of the last 256 changes, or of two without an allocator. A member that was away follows these as
+/// soon as it reaches one node that has them. If it has missed more, it is [waiting](Status::Waiting) for the present members as its contacts.
+/// Below [rules 8](crate::rules) an added node counts at once, and is one of the `f` faulty members until it runs.
 ///
 /// ```
 /// # use quorate::{group::OPERATOR, id::*, lease::Custody, member::*, time::Now};
@@ -260,8 +265,16 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
         self.step(group::Input::Replica(input), cx)
     }
 
-    fn remove(&mut self, _: NodeId, _: &mut Context<'_>) -> Result<(), Refused> {
+    fn remove(&mut self, _: NodeId, _: Option<NodeId>) -> Result<(), Refused> {
         Err(Refused::Meaningless)
+    }
+
+    fn serve_end(&self, to: Caller, need: NeedEnd, cx: &mut Context<'_>) {
+        self.send_part_of_end(to, need, cx);
+    }
+
+    fn is_outdated(&self) -> bool {
+        self.generations.is_outdated
     }
 
     fn take_signed(&mut self, from: Caller, bytes: &[u8], cx: &mut Context<'_>) {
@@ -278,6 +291,13 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
                 break;
             }
         }
+        if self.phase == Phase::Running {
+            self.fetch_missing_ends(cx);
+        }
+        if self.has_log() {
+            self.look_for_later_members(cx);
+        }
+        self.answer_operator(cx);
         self.answer_applied(cx);
     }
 

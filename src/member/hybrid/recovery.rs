@@ -3,7 +3,8 @@
 use super::constitution::Constitution;
 use super::council::{Surroundings, record_state};
 use super::critical::Callers;
-use super::generations::{End, Generations};
+use super::ends::End;
+use super::generations::Generations;
 use super::keyring::{Keyring, payload_digest};
 use super::messages::Errands;
 use super::{CouncilOf, Hybrid, Phase};
@@ -204,7 +205,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 witness: core::iter::empty().collect(),
                 callers: Callers::default(),
             },
-            generations: Generations::new(seated_in.unwrap_or(0)),
+            generations: Generations::new(seated_in.unwrap_or(0), &own.config),
             phase: seated_in.map_or(Phase::Outside(Instant::ORIGIN), |_| Phase::Beginning(0)),
             has_joined: false,
             agreement: own.config.agreement::<S, _>(me),
@@ -217,11 +218,11 @@ impl<S: State, K: Keys> Hybrid<S, K> {
 
     #[inline(never)]
     fn read_ends(&mut self, config: &Config, records: Records<'_>) -> Result<(), Malformed> {
-        for bytes in records.of(Kind::End) {
+        for bytes in records.of(Kind::End).chain(records.of(Kind::OlderEnd)) {
             let end = decode_all::<End<K::Proof>>(bytes)?;
             let mut next = Constitution::<K>::new(config);
             end.restore(&mut next)?;
-            self.generations.keep(end, &next);
+            self.generations.ends.keep(end, &next);
         }
         Ok(())
     }
@@ -229,7 +230,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     pub(super) fn read(&mut self, own: &Own, records: Records<'_>) -> Result<(), RecoverError> {
         self.read_ends(&own.config, records)?;
         self.council.give_shares();
-        let floor = self.generations.ends.last().map(|it| &it.2);
+        let floor = self.generations.ends.all().last().map(|it| &it.end);
         replay(&mut self.council, &self.host.ring, floor, records.after(Kind::End))?;
         self.host.witness =
             apart(|| records.of(Kind::Witness).map(decode_all).collect::<Result<_, _>>())?;
@@ -261,7 +262,11 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         if self.has_joined {
             cx.record(Kind::Joined, encoding!(()));
         }
-        self.generations.ends.iter().for_each(|it| _ = cx.record(Kind::End, encoding!(it.2)));
+        self.generations
+            .ends
+            .all()
+            .iter()
+            .for_each(|it| _ = cx.record(Kind::End, encoding!(it.end)));
         self.host.witness.stored().for_each(|it| _ = cx.record(Kind::Witness, encoding!(it)));
         self.council.write_image(None, &mut self.host.with(cx));
         self.council.states().for_each(|it| record_state(it.0, &it.1, cx));

@@ -55,7 +55,8 @@ fn the_longest_report_and_the_largest_state_fit() {
     let answers = MOST.sessions * Count::of(&([0_u64; 2], at.entry, at.stamp, Some(Answer::Noted)));
     let (seats, change, appointment, numbers) =
         (MOST.members * Count::of(&zero::<Seat>()), 4, 13, 12);
-    let bytes = state.0 + opening + answers + seats + change + appointment + numbers;
+    let pending = 4 + crate::group::PENDING * (Count::of(&zero::<Seat>()) + 9 + 4);
+    let bytes = state.0 + opening + answers + seats + change + appointment + numbers + pending;
     assert!(bytes <= COUNCIL_STATE && COUNCIL_STATE < bytes + 512, "{bytes} of {COUNCIL_STATE}");
 }
 

@@ -1,6 +1,7 @@
 //! What members with Raft alone send each other. The head of each frame names the sender's incarnation and run.
 
 use super::links::Token;
+use super::roster::Removal;
 use crate::bounded::List;
 use crate::id::{EntryId, Index, NodeId, Slot};
 use crate::impl_codec;
@@ -54,6 +55,8 @@ pub(super) enum Content {
     Applicant(NodeId),
     /// Asks the leader to remove a node from the roster that this entry has changed last.
     Remove(NodeId, Index),
+    /// Tells the leader that a node which may apply soon is to replace a member.
+    Succession(Removal),
 }
 
 /// A message of the [agreement](crate::rules::agreement) follows this. A program with rules 7 takes it for a late request, and ignores it.
@@ -88,7 +91,7 @@ impl_codec!(struct Envelope { to, identity, stored });
 impl_codec!(struct Answer { to, by, refusal, has_applied, standing });
 impl_codec!(enum HasLeft { 0 => ForGood });
 impl_codec!(struct Seat { identity, slot, since, page });
-impl_codec!(enum Content { 0 => Raft(header), 1 => Merging, 2 => Applicant(node), 3 => Remove(node, roster) });
+impl_codec!(enum Content { 0 => Raft(header), 1 => Merging, 2 => Applicant(node), 3 => Remove(node, roster), 4 => Succession(removal) });
 impl_codec!(enum Message {
     0 => Linked(envelope, content),
     1 => Knock,

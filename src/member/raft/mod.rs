@@ -20,7 +20,7 @@ use super::{ConfigError, Mode, NoKeys, RecoverError, State, Status, Stop, log};
 use crate::bounded::{List, Map};
 use crate::codec::{Codec, Malformed, decode_all};
 use crate::id::{EntryId, Index, NodeId, Slot};
-use crate::limits::{MOST, RAFT_MESSAGE, inline};
+use crate::limits::{MOST, RAFT_MESSAGE, by_backend, inline};
 use crate::machine::{Collect, Machine, Refused};
 use crate::membership::gate::{
     self, ABSENT, Book, Compared, Description, Fit, Gate, Quarantine, Refusal,
@@ -31,6 +31,7 @@ use crate::rules::agreement::{Agreement, HeldBy};
 use crate::time::{Instant, Now};
 use links::{Links, Token};
 use messages::{Content, HasLeft, Message, UPGRADE};
+use roster::{Removal, Succession};
 
 /// The [`Mode`] of a group that tolerates crashes. It needs a majority of its members, and believes all of them.
 ///
@@ -41,7 +42,8 @@ use messages::{Content, HasLeft, Message, UPGRADE};
 ///   while no slot is free. The hosts of all members must be able to reach it. If it falls silent for 64 election timeouts before it votes,
 ///   and another node finds no slot, the leader removes it.
 /// - **Leaving.** Give [`Input::Remove`](super::Input::Remove) to any member. It repeats the request until it restarts.
-/// - **A lost disk.** Remove the node, and let it join with empty files and a new id.
+/// - **Replacing.** Give [`Input::Replace`](super::Input::Replace) to any member, and then start the successor with empty files and a new id.
+///   That is also the remedy for a lost disk.
 ///
 /// A member with erased, older or foreign files [stops](Stop) when it meets members that know better. Never put older files back: while
 /// every member that saw the newer ones is out of reach, they look like a restart, and answered commands can be lost.
@@ -66,7 +68,9 @@ pub struct Raft<S: State> {
     /// The last entry that was [stored as committed](Self::store_commit). Images keep it until the log begins there.
     committed: EntryId,
     /// The nodes that the host wants removed.
-    removals: List<NodeId, { MOST.members }>,
+    removals: List<Removal, { MOST.members }>,
+    /// The replacements that this leader knows of, and whose successors have not applied yet.
+    successions: List<Succession, { by_backend(MOST.members, 1) }>,
     /// When the member next repeats its requests, and when it tells the gate how much the peers have stored.
     repeat_at: Instant,
     record_at: Instant,
@@ -327,8 +331,8 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
         }
     }
 
-    fn remove(&mut self, node: NodeId, _: &mut Context<'_>) -> Result<(), Refused> {
-        self.begin_removal(node)
+    fn remove(&mut self, node: NodeId, successor: Option<NodeId>) -> Result<(), Refused> {
+        self.begin_removal(Removal { node, successor })
     }
 
     fn settle(&mut self, cx: &mut Context<'_>) {
@@ -421,6 +425,15 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
 
     fn node_at(&self, slot: Slot) -> Option<NodeId> {
         self.book.entry(slot).map(|it| it.node)
+    }
+
+    fn pending(&self) -> List<NodeId, { MOST.members }> {
+        let voters = self.replica.raft().configuration().electorate();
+        let staying = self.replica.roster().members().filter(|it| !it.1.leaves);
+        let learners = staying.filter(|it| !voters.contains(it.0)).map(|it| it.1.life.node);
+        let successors = self.removals.iter().filter_map(|it| it.successor);
+        let absent = successors.filter(|it| self.replica.roster().latest(*it).is_none());
+        List::first_of(learners.chain(absent))
     }
 
     fn member_list(&self, own: &Own) -> Option<MemberList> {

@@ -91,6 +91,7 @@ impl<S: State> Raft<S> {
             last_change: EntryId::ZERO,
             committed: EntryId::ZERO,
             removals: List::new(),
+            successions: List::new(),
             repeat_at: Instant::ORIGIN,
             record_at: Instant::ORIGIN,
         }

@@ -19,10 +19,31 @@ use crate::membership::Address;
 use crate::membership::gate::{ABSENT, Book, Kept, Quarantine, Refusal, belonging};
 use crate::membership::roster::{MemberId, Unfit};
 use crate::replica::Input;
-use crate::time::Span;
+use crate::time::{Instant, Span};
 
 /// After so many election timeouts without an answer, a newcomer that does not vote yet gives way to another one.
 const LONG_SILENCE: u64 = 64;
+
+/// After so many, a member that is to be replaced gives way to its successor.
+const SILENCE: u64 = 8;
+
+/// A node that the host wants removed.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Removal {
+    pub(super) node: NodeId,
+    /// The node that must vote before.
+    pub(super) successor: Option<NodeId>,
+}
+
+crate::impl_codec!(struct Removal { node, successor });
+
+/// A replacement of which a member has told the leader.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Succession {
+    removal: Removal,
+    /// The member repeats it while its host wants it.
+    until: Instant,
+}
 
 impl<S: State> Raft<S> {
     /// Whether this member leads, and has applied every change of the roster that it or an earlier leader was asked for.
@@ -63,6 +84,23 @@ impl<S: State> Raft<S> {
         );
     }
 
+    /// Admits a node. If it is to replace a member that does not answer, that member is removed first. Otherwise the group would have one
+    /// more voter and no more running ones, and the death of the newcomer could end its quorum.
+    fn admit_after_predecessor(&mut self, life: MemberId, cx: &mut Context<'_>) {
+        let mut wanted = self.successions.iter().filter(|it| cx.now.mono < it.until);
+        let succession = wanted.find(|it| it.removal.successor == Some(life.node));
+        let predecessor = succession.and_then(|it| self.replica.roster().latest(it.removal.node));
+        let sight = self.replica.raft().sight(Some(cx.own.config.timeout.times(SILENCE)));
+        match predecessor.filter(|it| !it.1.leaves).zip(sight) {
+            Some(((slot, it), sight)) if sight.silent.contains(slot) => {
+                self.change_roster(Input::Dismiss(it.life), cx);
+            }
+            // It answers again soon, or counts as silent.
+            Some(((slot, _), sight)) if !sight.alive.contains(slot) => {}
+            _ => self.enter(life, None, cx),
+        }
+    }
+
     /// The leader enters each founder with the incarnation that its gate remembers, so that members which join later know it too.
     pub(super) fn enter_founders(&mut self, cx: &mut Context<'_>) {
         let is_missing = |slot| self.replica.roster().member(slot).is_none();
@@ -91,6 +129,12 @@ impl<S: State> Raft<S> {
         match request {
             _ if !self.may_change_roster() => {}
             Content::Applicant(node) => self.challenge(node, cx),
+            Content::Succession(removal) => {
+                self.successions.retain(|it| it.removal.successor != removal.successor);
+                self.successions.drop_front(usize::from(self.successions.is_full()));
+                let until = cx.now.mono.after(cx.own.config.timeout.times(2));
+                let _ = self.successions.push(Succession { removal, until });
+            }
             // A request about another roster may be late, and mean an earlier member with this id.
             Content::Remove(node, changed) if changed == roster.changed() => {
                 let founder = self.book.others().find(|it| it.1.node == node).map(|it| it.0);
@@ -123,7 +167,7 @@ impl<S: State> Raft<S> {
         let roster = self.replica.roster();
         let seat = match roster.latest(id.node) {
             None if self.book.names(id.node) => return,
-            None => return self.enter(id, None, cx),
+            None => return self.admit_after_predecessor(id, cx),
             Some((_, it)) if it.life != id => {
                 Err(Refusal::OtherLife { known: it.life.incarnation })
             }
@@ -202,30 +246,66 @@ impl<S: State> Raft<S> {
         cx.record(Kind::Book, encoding!(self.book.slot, self.book.since, self.book.page));
     }
 
-    fn check_removal(&self, node: NodeId) -> Result<(), Unfit> {
+    fn check_removal(&self, Removal { node, successor }: Removal) -> Result<(), Unfit> {
         if !self.book.names(node) {
             return Err(Unfit::NotHere);
         }
         let another_stays = self.book.page.members.values().any(|it| it.node != node && !it.leaves);
-        if another_stays { Ok(()) } else { Err(Unfit::LastMember) }
+        if another_stays || successor.is_some() { Ok(()) } else { Err(Unfit::LastMember) }
     }
 
-    pub(super) fn begin_removal(&mut self, node: NodeId) -> Result<(), Refused> {
-        self.check_removal(node).map_err(Refused::Unfit)?;
-        if !self.removals.contains(&node) {
-            self.removals.push(node).map_err(|_| Limit::Requests)?;
+    /// The request takes the place of one with the same node or the same successor.
+    pub(super) fn begin_removal(&mut self, new: Removal) -> Result<(), Refused> {
+        if new.successor == Some(new.node) {
+            return Err(Refused::Meaningless);
         }
-        Ok(())
+        // The removal of a successor ends its replacement, also if it has never joined.
+        let ends = |it: &Removal| new.successor.is_none() && it.successor == Some(new.node);
+        let ends_replacement = self.removals.iter().any(ends);
+        if ends_replacement && !self.book.names(new.node) {
+            self.removals.retain(|it| !ends(it));
+            return Ok(());
+        }
+        self.check_removal(new).map_err(Refused::Unfit)?;
+        // Without a free slot the old member must stop first, and the others must be a majority then.
+        let members = self.replica.roster().members().count();
+        let is_full = members >= self.replica.raft().config().limits.members;
+        if new.successor.is_some_and(|it| !self.book.names(it)) && is_full && members < 3 {
+            return Err(Refused::Unfit(Unfit::NoSeat));
+        }
+        self.removals.retain(|it| !ends(it));
+        self.removals.retain(|it| {
+            it.node != new.node && (new.successor.is_none() || it.successor != new.successor)
+        });
+        self.removals.push(new).map_err(|_| Limit::Requests.into())
+    }
+
+    /// What to ask of the leader for a removal now.
+    fn request_for(&self, removal: Removal) -> Option<Content> {
+        let roster = self.replica.roster();
+        let raft = self.replica.raft();
+        let remove = Content::Remove(removal.node, roster.changed());
+        let Some(successor) = removal.successor else { return Some(remove) };
+        let Some((slot, member)) = roster.latest(successor) else {
+            return Some(Content::Succession(removal));
+        };
+        let is_applied = raft.log().configured().at <= self.replica.applied().entry.index;
+        let votes = raft.configuration().voters().contains(slot) && !member.leaves;
+        (is_applied && votes).then_some(remove)
     }
 
     /// Asks the leader for each removal until it is committed, or has become impossible.
     pub(super) fn repeat_removals(&mut self, cx: &mut Context<'_>) {
         let (mut removals, roster) = (core::mem::take(&mut self.removals), self.replica.roster());
+        let stays = |node| roster.latest(node).is_none_or(|it| !it.1.leaves);
         removals.retain(|it| {
-            self.check_removal(*it).is_ok() && roster.latest(*it).is_none_or(|it| !it.1.leaves)
+            self.check_removal(*it).is_ok() && stays(it.node) && it.successor.is_none_or(stays)
         });
-        let changed = roster.changed();
-        removals.iter().for_each(|it| self.tell_leader(Content::Remove(*it, changed), cx));
+        for removal in removals.iter() {
+            if let Some(request) = self.request_for(*removal) {
+                self.tell_leader(request, cx);
+            }
+        }
         self.removals = removals;
     }
 }

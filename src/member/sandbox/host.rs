@@ -4,6 +4,7 @@ use super::conditions::PAGE;
 use super::keys::Meter;
 use super::{Backlog, Clock, Disk, Link, Note, Processor, Route, Sandbox, SandboxKeys, Work};
 use crate::codec::Codec;
+use crate::event::{Event, Ignored};
 use crate::id::NodeId;
 use crate::machine::{Machine, Outbox, Refused};
 use crate::member::frames::Head;
@@ -44,6 +45,8 @@ pub struct Host<M> {
     pub liar: Option<Box<dyn Tamper>>,
     /// The outputs that were neither bytes nor events.
     pub told: Vec<Output>,
+    /// Each reason for which its members have ignored a node.
+    pub unheeded: Vec<Ignored>,
     /// The most signatures that one step has checked.
     pub most_checks: u64,
     pub(super) sending: Backlog,
@@ -117,6 +120,7 @@ impl<M: Mode> Host<M> {
             fuse: None,
             liar: None,
             told: Vec::new(),
+            unheeded: Vec::new(),
             most_checks: 0,
             sending: Backlog::default(),
             receiving: Backlog::default(),
@@ -328,6 +332,9 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
                     host.disk.begin_sync();
                     let takes = Span::micros(self.rng.below(host.sync_time.as_micros()));
                     host.sync = Some(Sync { ends: time.after(takes), receipt });
+                }
+                Output::Event(Event::Unheeded { why, .. }) if !host.unheeded.contains(&why) => {
+                    host.unheeded.push(why);
                 }
                 Output::Event(_) => {}
                 other => host.told.push(other),

@@ -1,5 +1,6 @@
 //! Whole members over bytes.
 
+mod chain;
 mod changes;
 mod clients;
 mod clocks;

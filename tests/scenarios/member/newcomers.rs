@@ -1,12 +1,12 @@
 //! A node that is added to a hybrid group counts only after it has shown that it runs with its key.
 
 use super::*;
-use quorate::__private::sandbox::Disk;
-use quorate::event::{Event, Ignored};
+use quorate::__private::sandbox::{Disk, Route};
+use quorate::event::Ignored;
 use quorate::group::Answer;
 use quorate::id::NodeId;
 use quorate::member::client::Refusal;
-use quorate::member::{Config, Keys, Output, PublicKey};
+use quorate::member::{Config, Keys, PublicKey};
 use quorate::rules::Policy;
 
 type Group = Sandbox<Full>;
@@ -98,8 +98,7 @@ fn a_mistyped_key_beside_a_dead_member_ends_nothing_and_can_be_corrected() {
     start_node(group, 5);
     operate(group, &Request::Add(NodeId::new(5), key(55)));
     assert_nodes(group, &[1, 2, 3, 4], &[5]);
-    let warning = Output::Event(Event::Unheeded { from: NodeId::new(5), why: Ignored::OtherKey });
-    assert!(group.hosts[0].told.contains(&warning));
+    assert!(group.hosts[0].unheeded.contains(&Ignored::OtherKey));
     assert_serves(group);
 
     operate(group, &replace(4, 5));
@@ -232,5 +231,113 @@ fn a_newcomer_is_admitted_under_constant_critical_commands() {
         assert!(group.now.mono < end);
         let outcome = group.ask(1, &Request::Critical(Command::Stock(1)));
         assert!(matches!(outcome, Ok(Outcome::Done(_))), "{outcome:?}");
+    }
+}
+
+#[test]
+fn a_predecessor_may_restart_at_any_moment_beside_a_dead_member() {
+    for moment in 0..80 {
+        let group = &mut working(&config(4), 1);
+        group.crash(0);
+        operate(group, &replace(4, 5));
+        start_node(group, 5);
+        group.run(Span::micros(500 * moment));
+        group.crash(3);
+        group.start(3).unwrap();
+        group.run(Span::secs(10));
+        assert_nodes(group, &[1, 2, 3, 5], &[]);
+        assert_serves(group);
+    }
+}
+
+#[test]
+fn successors_that_start_together_with_the_founders_as_contacts_all_run() {
+    for (slots, count, seed) in [(4, 3, 1), (4, 4, 2), (7, 3, 3), (8, 4, 4)] {
+        let group = &mut working(&config(slots), seed);
+        (1..=count).for_each(|old| operate(group, &replace(old, old + 4)));
+        (1..=count).for_each(|old| start_node(group, old + 4));
+        group.run(Span::secs(20));
+        assert_nodes(group, &Vec::from_iter(count + 1..=count + 4), &[]);
+        assert_reaches(group, 4, [1, 0, 0]);
+    }
+}
+
+#[test]
+fn a_newcomer_that_hears_nothing_stays_pending() {
+    let group = &mut working(&config(7), 1);
+    group.crash(0);
+    group.cuts.extend((0..4).map(|it| Route::Frame(it, 4)));
+    start_node(group, 5);
+    operate(group, &add(5));
+    assert_nodes(group, &[1, 2, 3, 4], &[5]);
+    assert_serves(group);
+}
+
+#[test]
+fn a_newcomer_counts_only_if_it_can_believe_the_members() {
+    for (mistyped, voters, pending) in [(1, [1, 2, 3, 5], &[][..]), (2, [1, 2, 3, 4], &[5])] {
+        let group = &mut working(&config(4), 1);
+        group.crash(0);
+        let contact = |id| {
+            Group::node(id).with_key(key(if id > 1 && id <= 1 + mistyped { 20 + id } else { id }))
+        };
+        group.config = config(4).with_contacts((1..=4).map(contact));
+        start_node(group, 5);
+        operate(group, &replace(4, 5));
+        assert_nodes(group, &voters, pending);
+        assert_eq!(group.hosts[1].unheeded.contains(&Ignored::OtherContacts), !pending.is_empty());
+        assert_serves(group);
+    }
+}
+
+#[test]
+fn a_newcomer_that_too_few_members_name_in_time_ends_few_epochs() {
+    let group = &mut working(&config(7), 1);
+    group.hosts[3].link.latency = Span::millis(40);
+    group.cuts.extend([Route::Frame(4, 1), Route::Frame(4, 2)]);
+    start_node(group, 5);
+    operate(group, &add(5));
+    let before = member(group, 0).applied();
+    group.run(Span::secs(20));
+    assert_eq!(member(group, 0).applied(), before);
+}
+
+#[test]
+fn neither_the_id_nor_the_key_of_a_former_member_is_used_again() {
+    let group = &mut working(&config(5), 1);
+    operate(group, &add(5));
+    operate(group, &add(6));
+    start_node(group, 6);
+    group.run(Span::secs(5));
+    operate(group, &remove(6));
+    assert_eq!(answer_to(group, &Request::Add(NodeId::new(7), key(6))), Answer::Taken);
+    start_node(group, 5);
+    group.run(Span::secs(5));
+    restart_all(group);
+    group.run(Span::secs(5));
+    assert_nodes(group, &[1, 2, 3, 4, 5], &[]);
+    assert_eq!(answer_to(group, &replace(4, 6)), Answer::Taken);
+}
+
+#[test]
+fn the_removal_of_a_pending_node_can_be_repeated() {
+    let group = &mut working(&config(4), 1);
+    assert_eq!(answer_to(group, &remove(0)), Answer::Taken);
+    operate(group, &replace(4, 5));
+    operate(group, &remove(5));
+    operate(group, &remove(5));
+    assert_nodes(group, &[1, 2, 3, 4], &[]);
+}
+
+#[test]
+fn a_removal_is_in_force_when_it_is_answered() {
+    for seed in 0..10 {
+        let group = &mut working(&Group::config(5).with_limits(SMALL), seed);
+        group.crash(0);
+        assert_eq!(group.ask(OPERATOR, &remove(1)), Ok(Outcome::Changed));
+        group.crash(1);
+        group.run(Span::secs(5));
+        assert_nodes(group, &[2, 3, 4, 5], &[]);
+        assert_serves(group);
     }
 }

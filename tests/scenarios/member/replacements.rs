@@ -216,3 +216,106 @@ fn a_newcomer_in_a_founders_slot_calls_itself_a_voter_only_once_it_is_one() {
     assert_eq!(member(group, at).status(), Status::Running);
     assert_eq!(member(group, leader(group)).voters().count(), 3);
 }
+
+fn voters(group: &Group, at: usize) -> Vec<u64> {
+    let mut all = Vec::from_iter(member(group, at).voters().map(NodeId::number));
+    all.sort_unstable();
+    all
+}
+
+fn replacement(old: u64, new: u64) -> Input<'static> {
+    Input::Replace { old: NodeId::new(old), new: NodeId::new(new) }
+}
+
+#[test]
+fn a_replaced_member_stays_until_its_successor_votes() {
+    for old in 1..=3 {
+        let group = &mut founded::<Plain>(3, old);
+        group.step(0, replacement(old, 4)).unwrap();
+        group.run(Span::secs(20));
+        assert_eq!(voters(group, 0), [1, 2, 3]);
+        let at = group.add_host(NodeId::new(4), Disk::default()).unwrap();
+        until(group, |it| {
+            assert!(
+                it.members().all(|it| it.status() != Status::Running || it.voters().count() != 2)
+            );
+            member(it, old as usize - 1).status() == Status::Left
+        });
+        assert_eq!(voters(group, at), Vec::from_iter((1..=4).filter(|it| *it != old)));
+    }
+}
+
+#[test]
+fn the_only_member_is_replaced_by_one_request() {
+    let group = &mut founded::<Plain>(1, 1);
+    assert!(group.step(0, replacement(1, 1)).is_err());
+    assert!(group.step(0, replacement(7, 2)).is_err());
+    group.step(0, replacement(1, 2)).unwrap();
+    group.add_host(NodeId::new(2), Disk::default()).unwrap();
+    until(group, |it| member(it, 0).status() == Status::Left);
+    assert_eq!(voters(group, 1), [2]);
+}
+
+#[test]
+fn without_a_free_slot_only_a_silent_member_gives_way() {
+    let group = &mut founded_with(&Group::config(3).with_limits(Limits { members: 3, ..SMALL }));
+    group.add_host(NodeId::new(4), Disk::default()).unwrap();
+    group.run(Span::secs(2));
+    group.step(0, replacement(3, 4)).unwrap();
+    group.run(Span::secs(20));
+    assert_eq!(voters(group, 0), [1, 2, 3]);
+    group.crash(2);
+    until(group, |it| voters(it, 0) == [1, 2, 4]);
+}
+
+#[test]
+fn a_newcomer_that_has_died_is_pending_and_can_be_removed() {
+    let group = &mut founded::<Plain>(3, 1);
+    let pending = |it: &Group| Vec::from_iter(member(it, 0).pending().map(NodeId::number));
+    let at = group.add_host(NodeId::new(4), Disk::default()).unwrap();
+    until(group, |it| pending(it) == [4]);
+    group.crash(at);
+    group.run(Span::secs(20));
+    assert_eq!(pending(group), [4]);
+    group.step(0, Input::Remove(NodeId::new(4))).unwrap();
+    until(group, |it| pending(it).is_empty());
+    assert_eq!(voters(group, 0), [1, 2, 3]);
+}
+
+#[test]
+fn a_successor_may_die_at_any_moment_beside_its_dead_predecessor() {
+    for moment in 0..60 {
+        let group = &mut founded::<Plain>(3, 1);
+        group.crash(2);
+        group.run(Span::secs(3));
+        group.step(0, replacement(3, 4)).unwrap();
+        group.run(Span::secs(1));
+        let at = group.add_host(NodeId::new(4), Disk::default()).unwrap();
+        group.run(Span::millis(10 * moment));
+        group.crash(at);
+        group.run(Span::secs(3));
+        assert_eq!(stock(group, 1), Outcome::Done(1), "{moment}");
+    }
+}
+
+#[test]
+fn a_replacement_whose_successor_does_not_come_is_visible_and_removes_nobody() {
+    let group = &mut founded_with(&Group::config(3).with_limits(Limits { members: 3, ..SMALL }));
+    group.step(0, replacement(3, 4)).unwrap();
+    group.crash(2);
+    group.run(Span::secs(20));
+    assert!(member(group, 0).pending().eq([NodeId::new(4)]));
+    group.step(0, Input::Remove(NodeId::new(4))).unwrap();
+    group.run(Span::secs(1));
+    group.add_host(NodeId::new(4), Disk::default()).unwrap();
+    group.run(Span::secs(20));
+    assert_eq!(voters(group, 0), [1, 2, 3]);
+    assert_eq!(member(group, 0).pending().count(), 0);
+}
+
+#[test]
+fn a_group_of_two_without_a_free_slot_refuses_a_replacement() {
+    let group = &mut founded_with(&Group::config(2).with_limits(Limits { members: 2, ..SMALL }));
+    group.run(Span::secs(2));
+    assert!(group.step(0, replacement(2, 3)).is_err());
+}

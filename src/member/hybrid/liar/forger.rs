@@ -9,7 +9,7 @@ use crate::group::wiring::Governing;
 use crate::id::{Members, NodeId, Slot};
 use crate::member::hybrid::constitution::Constitution;
 use crate::member::hybrid::council::Subject;
-use crate::member::hybrid::generations::End;
+use crate::member::hybrid::ends::End;
 use crate::member::hybrid::keyring::{Keyring, payload_digest, state_digest};
 use crate::member::hybrid::messages::Topic;
 use crate::member::requests::{Ask, Attempt, Reply, SignedDecree, identity, name_of_answer};
@@ -62,7 +62,9 @@ impl Forger {
         let topic = Topic::decode(&mut bytes).ok()?;
         let (generation, subject) = match topic {
             Topic::Council(generation, subject) => (generation, subject),
-            Topic::End => return Some(encoded(&(topic, self.end(decode_all(bytes).ok()?)?))),
+            Topic::End | Topic::OlderEnds => {
+                return Some(encoded(&(topic, self.end(decode_all(bytes).ok()?)?)));
+            }
             _ => return None,
         };
         self.ring.scope.epoch = generation;
@@ -103,7 +105,11 @@ impl Forger {
         let mut next = Constitution::<TestKeys>::new(&self.config);
         it.restore(&mut next).ok()?;
         self.ring.scope.epoch = next.charter().generation().checked_sub(1)?;
-        it.proof.stable.checkpoint.state = state_digest::<TestKeys>(&it.state);
+        let state = state_digest::<TestKeys>(&it.state);
+        // A true state keeps the signatures that the liar has left it.
+        if core::mem::replace(&mut it.proof.stable.checkpoint.state, state) == state {
+            return Some(it);
+        }
         Some(End { proof: self.stable(it.proof), ..it })
     }
 

@@ -10,7 +10,7 @@ use crate::hlc::Stamp;
 use crate::id::{Digest, EntryId, NodeId, Slot, Term};
 use crate::member::encoded::Command;
 use crate::member::hybrid::council::Subject;
-use crate::member::hybrid::generations::End;
+use crate::member::hybrid::ends::End;
 use crate::member::hybrid::messages::Topic;
 use crate::member::log::decode_entries;
 use crate::member::requests::SignedDecree;
@@ -58,7 +58,10 @@ pub(super) fn topic_of(message: &[u8]) -> Option<u8> {
 
 /// Whether a run has so few such messages that each should be false.
 pub(super) fn is_rare(mut message: &[u8]) -> bool {
-    matches!(Topic::decode(&mut message), Ok(Topic::End | Topic::Testimony(..) | Topic::Chunk(..)))
+    matches!(
+        Topic::decode(&mut message),
+        Ok(Topic::End | Topic::OlderEnds | Topic::Testimony(..) | Topic::Chunk(..))
+    )
 }
 
 /// Reports a log that is cut off, or one that ends in an entry that no member has. All liars invent the same entry, so that one liar too
@@ -121,7 +124,8 @@ fn false_report(bytes: &[u8], rng: &mut Rng) -> Option<Vec<u8>> {
     let it: SignedDecree<Proof> = decode_all(bytes).ok()?;
     let mut decree: Decree<Command> = decode_all(&it.decree).ok()?;
     let (Decree::AnnotatedReport { report, notes }
-    | Decree::ReportForRequests { report, notes, .. }) = &mut decree
+    | Decree::ReportForRequests { report, notes, .. }
+    | Decree::ReportWithNewcomers { report, notes, .. }) = &mut decree
     else {
         return None;
     };
@@ -188,9 +192,16 @@ impl Forger {
                 });
                 encoded(&(it.filter(|_| rng.below(2) == 0), None::<()>))
             }
-            Topic::End => {
+            Topic::End | Topic::OlderEnds => {
                 let mut it: End<Proof> = decode_all(bytes).ok()?;
-                garble(&mut it.state, rng);
+                if rng.below(2) == 0 {
+                    garble(&mut it.state, rng);
+                } else {
+                    // The true end, with fewer signatures.
+                    let signers = &mut it.proof.stable.signers;
+                    *signers = signers.without(signers.iter().last()?);
+                    it.proof.certificate.signatures.pop();
+                }
                 encoded(&it)
             }
             _ => bytes.iter().rev().copied().collect(),

@@ -21,6 +21,9 @@ pub enum Exception {
     /// The member that has answered a change without a quorum is lost before it has reached another one. No other disk can have that
     /// change, because the member was alone.
     OnlyCopyLost,
+    /// Below rules 8, a node that is added to a hybrid group is one of its faulty members until it runs with the listed key. Released
+    /// programs add a node before it runs, and their logs must replay.
+    CountsAtOnce,
 }
 
 impl Exception {
@@ -35,6 +38,7 @@ impl Exception {
             Self::ByzantineLeader => "exceptions: normal commands among liars",
             Self::FoundsByItself => "exceptions: a group founds by itself",
             Self::OnlyCopyLost => "exceptions: the only copy of a change is lost",
+            Self::CountsAtOnce => "exceptions: a newcomer counts at once",
         }
     }
 }

@@ -142,6 +142,9 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         if let Some(exception) = self.exception_if_lost(node) {
             return Some(exception);
         }
+        if self.group.config.founds_explicitly {
+            return None;
+        }
         let founders = &self.group.config.founders;
         let is_erased = |id: NodeId| id == node || self.watch.faulty.contains(&id);
         let erased = founders.iter().filter(|it| is_erased(it.id) && !self.gone.contains(&it.id));

@@ -12,7 +12,7 @@ use crate::time::Span;
 use alloc::{format, string::String, vec::Vec};
 
 /// Works towards a goal, and says whether it is reached.
-type Goal<'a, S> = &'a dyn Fn(&mut S) -> Result<bool, Finding>;
+pub(super) type Goal<'a, S> = &'a dyn Fn(&mut S) -> Result<bool, Finding>;
 
 impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
     pub(super) fn heal(&mut self) -> Result<(), Finding> {
@@ -25,7 +25,8 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         }
         self.require("a change of the members does not end", &|it| {
             let at = it.group.rng.below(it.group.hosts.len() as u64);
-            it.operate(at.try_into().unwrap_or(0)).map(|()| it.operator.is_done())
+            it.operate(at.try_into().unwrap_or(0))?;
+            Ok(it.operator.is_done() && it.dead_voter().is_none())
         })?;
         if self.has(Family::Limits) && has_liars {
             let what = "no critical command makes the state shorter";
@@ -190,11 +191,21 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         };
         let has_lost_member = self.operator.members.iter().any(|it| !self.is_correct_member(*it));
         if has_lost_member && self.correct().flatten().any(is_stuck) {
-            self.group.config = self.group.config.clone().with_upgrades(Policy::Force);
-            for at in 0..self.group.hosts.len() {
-                if self.is_correct_member(self.group.node_at(at)) {
-                    self.start(at)?;
-                }
+            self.force_rules()?;
+        }
+        Ok(())
+    }
+
+    /// That also raises the version, so all correct members get the newest release first.
+    pub(super) fn force_rules(&mut self) -> Result<(), Finding> {
+        let forcing = self.group.config.clone().with_upgrades(Policy::Force);
+        if core::mem::replace(&mut self.group.config, forcing) == self.group.config {
+            return Ok(());
+        }
+        (0..self.group.hosts.len()).try_for_each(|at| self.upgrade(at))?;
+        for at in 0..self.group.hosts.len() {
+            if self.is_correct_member(self.group.node_at(at)) {
+                self.start(at)?;
             }
         }
         Ok(())
@@ -237,7 +248,12 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         self.erase(at)?;
         self.require("a member with erased files does not stop", &|it| {
             let member = it.group.hosts.get(at).and_then(|it| it.member.as_ref());
-            Ok(member.map(Member::status) == Some(Status::Stopped(Stop::LostDisk)))
+            Ok(match member.map(Member::status) {
+                Some(Status::Stopped(Stop::LostDisk | Stop::FoundedWithout)) => true,
+                // No other founder may be left to tell it.
+                Some(Status::Waiting) => member.is_some_and(|it| !it.founding.has_begun()),
+                _ => false,
+            })
         })
     }
 
@@ -268,7 +284,7 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         Ok(false)
     }
 
-    fn require(&mut self, what: &str, goal: Goal<'_, Self>) -> Result<(), Finding> {
+    pub(super) fn require(&mut self, what: &str, goal: Goal<'_, Self>) -> Result<(), Finding> {
         let bound = self.bound();
         if self.reach(goal)? {
             return Ok(());

@@ -105,10 +105,15 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
         observer: &'a mut dyn Observer<M::State>,
     ) -> Result<Self, Finding> {
         let mut rng = Rng::new(setup.seed);
-        let config = Sandbox::<M>::config(setup.founders as u64)
+        let mut config = Sandbox::<M>::config(setup.founders as u64)
             .with_limits(setup.limits(Self::is_hybrid(), &mut rng))
             .with_frame_size(setup.frame)
             .with_election_timeout(setup.conditions.timeout);
+        // The act believes every founder, and liars come later.
+        let may_act = setup.conditions.families.has(Family::Changes) && !Self::is_hybrid();
+        if may_act && rng.below(2) == 0 {
+            config = config.with_explicit_founding();
+        }
         let mut group =
             Sandbox::new(&config, state, rng.draw()).map_err(|it| ("M6", it.to_string()))?;
         group.notes = Some(Vec::new());
@@ -131,6 +136,9 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
         };
         for founder in config.founders.iter() {
             it.add_host(founder.id)?;
+        }
+        if config.founds_explicitly {
+            it.found()?;
         }
         Ok(it)
     }
@@ -268,14 +276,12 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
             let Some(user) = self.group.users.get_mut(place) else { continue };
             let Some(outcome) = user.outcome.take() else { continue };
             let by = user.heard;
-            let is_changed = matches!(outcome, Outcome::Changed);
             if matches!(outcome, Outcome::Done(_) | Outcome::ResponseTooLong) {
                 self.answered = self.answered.saturating_add(1);
             }
-            self.note(by, &Note::Ended(place, outcome))?;
-            if is_changed && place == OPERATOR {
-                self.end_change()?;
-                self.operate(0)?;
+            self.note(by, &Note::Ended(place, outcome.clone()))?;
+            if place == OPERATOR {
+                self.hear_council(&outcome)?;
             }
         }
         Ok(())

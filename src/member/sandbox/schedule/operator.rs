@@ -3,11 +3,14 @@
 use super::super::{CLIENTS, Exception, Family, Host, Sandbox, SandboxKeys, scaled};
 use super::{Finding, Note, OPERATOR, Schedule};
 use crate::id::NodeId;
-use crate::member::client::Request;
+use crate::limits::IS_INLINE;
+use crate::member::client::{Outcome, Refusal, Request};
 use crate::member::{Config, Input, Member, Mode, Status};
 use crate::quorum;
+use crate::rules::RulesNumber;
 use crate::time::Instant;
 use alloc::collections::{BTreeSet, VecDeque};
+use alloc::vec::Vec;
 
 /// No node joins once there are so many hosts.
 const HOSTS: usize = 12;
@@ -19,8 +22,10 @@ pub(super) struct Operator {
     pub(super) members: BTreeSet<NodeId>,
     /// The first one is under way.
     changes: VecDeque<Change>,
+    /// Whether a hybrid group has answered it. A new node is pending then.
+    is_answered: bool,
     /// The newcomers that have died as they joined. The group may have made voters of them.
-    dead_newcomers: usize,
+    dead_newcomers: Vec<NodeId>,
     /// The highest id so far.
     newest: NodeId,
     /// When the last change has ended.
@@ -33,6 +38,10 @@ enum Change {
     /// The operator mistypes the key.
     AddWrongly(NodeId),
     Remove(NodeId),
+    Replace {
+        old: NodeId,
+        new: NodeId,
+    },
 }
 
 impl Operator {
@@ -42,7 +51,8 @@ impl Operator {
         Self {
             members,
             changes: VecDeque::new(),
-            dead_newcomers: 0,
+            is_answered: false,
+            dead_newcomers: Vec::new(),
             newest,
             changed_at: Instant::ORIGIN,
         }
@@ -62,17 +72,7 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         } else {
             members.len().saturating_sub(1) / 2
         };
-        faulty.saturating_add(self.operator.dead_newcomers).saturating_add(more) <= tolerated
-    }
-
-    /// A hybrid group answers a change before the next opening gives it effect. Until then the former members must have a quorum.
-    /// [`Family::Changes`] takes the answer at its word.
-    fn keeps_quorum_of_voters(&self, more: usize) -> bool {
-        let correct = self.group.hosts.iter().filter(|it| !self.watch.faulty.contains(&it.node));
-        let newest =
-            correct.filter_map(|it| it.member.as_ref()).max_by_key(|it| it.applied().entry);
-        let voters = newest.map_or_else(BTreeSet::new, |it| it.voters().collect());
-        !Self::is_hybrid() || voters.is_empty() || self.has_quorum(&voters, more)
+        faulty.saturating_add(self.operator.dead_newcomers.len()).saturating_add(more) <= tolerated
     }
 
     /// Whether a quorum keeps its disks if this node is lost, also after each change that is planned.
@@ -84,15 +84,24 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         let mut members = self.operator.members.clone();
         let more = usize::from(!self.watch.faulty.contains(&node));
         self.has_quorum(&members, more)
-            && (self.has(Family::Changes) || self.keeps_quorum_of_voters(more))
             && self.operator.changes.iter().all(|change| {
                 match *change {
                     Change::Add(node) => _ = members.insert(node),
-                    Change::AddWrongly(_) => {}
+                    // Below rules 8 the node counts, and is faulty.
+                    Change::AddWrongly(_) => return !self.counts_at_once(),
                     Change::Remove(node) => _ = members.remove(&node),
+                    Change::Replace { old, new } => {
+                        members.remove(&old);
+                        members.insert(new);
+                    }
                 }
                 self.has_quorum(&members, more)
             })
+    }
+
+    /// Whether the group may have rules with which no newcomer is pending.
+    fn counts_at_once(&self) -> bool {
+        self.correct().flatten().all(|it| it.rules_number() < RulesNumber::EIGHTH)
     }
 
     /// Whether newcomers need the slots of former members.
@@ -119,7 +128,7 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
 
     /// Whether another node can join after so many have left.
     fn can_add(&self, leaving: usize) -> bool {
-        let taken = self.operator.members.len().saturating_add(self.operator.dead_newcomers);
+        let taken = self.operator.members.len().saturating_add(self.operator.dead_newcomers.len());
         self.group.hosts.len() < HOSTS
             && taken.saturating_sub(leaving) < self.group.config.limits().members
     }
@@ -155,6 +164,10 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
 
     fn plan_removal(&mut self, node: NodeId) -> Result<(), Finding> {
         self.operator.changes.push_back(Change::Remove(node));
+        self.dismiss(node)
+    }
+
+    fn dismiss(&mut self, node: NodeId) -> Result<(), Finding> {
         // With empty files it would join again, and take a slot of which the operator knows nothing.
         let is_erased = |it: &Host<M>| it.node == node && it.liar.is_none();
         let erased = self.group.hosts.iter().position(is_erased);
@@ -188,7 +201,8 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         let node = self.group.node_at(at);
         match choice {
             _ if !self.is_ready() => Ok(()),
-            ..64 => self.replace(node),
+            ..24 => self.replace(node),
+            24..64 => self.replace_in_one_request(at, choice),
             64..144 => self.interrupt_change(self.leader_or(at)),
             144..176 => self.lose_newcomer(),
             176..208 if Self::is_hybrid() && self.can_add(0) => self.mistype_key(),
@@ -209,9 +223,28 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         self.note(node, &Note::Did("changes that follow each other at once"))
     }
 
+    /// Replaces a member, a faulty one first. A hybrid group needs no free slot for that.
+    fn replace_in_one_request(&mut self, at: usize, choice: u8) -> Result<(), Finding> {
+        let faulty = self.operator.members.intersection(&self.watch.faulty).next();
+        let old = faulty.copied().unwrap_or(self.group.node_at(at));
+        // With Raft alone, only a silent member gives way.
+        let gives_way = Self::is_hybrid() || (faulty.is_some() && self.can_remove(old));
+        if !self.operator.members.contains(&old) || !self.can_add(gives_way.into()) {
+            return Ok(());
+        }
+        self.start_newcomer()?;
+        self.operator.changes.push_back(Change::Replace { old, new: self.operator.newest });
+        self.dismiss(old)?;
+        if choice.is_multiple_of(2) { self.cut_off(self.leader_or(at)) } else { Ok(()) }
+    }
+
     /// Cuts a host off at some step of a change that may remove it.
     fn interrupt_change(&mut self, at: usize) -> Result<(), Finding> {
         self.plan_change(self.group.node_at(at))?;
+        self.cut_off(at)
+    }
+
+    fn cut_off(&mut self, at: usize) -> Result<(), Finding> {
         self.operate(at)?;
         let before = scaled(&mut self.group.rng, 1, 200);
         self.pass(self.millis(before))?;
@@ -233,7 +266,7 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
             self.operator.changes.push_back(Change::Add(node));
             self.operate(at)?;
         } else {
-            self.operator.dead_newcomers = self.operator.dead_newcomers.saturating_add(1);
+            self.operator.dead_newcomers.push(node);
         }
         let life = scaled(&mut self.group.rng, 1, 100);
         self.pass(self.millis(life))?;
@@ -244,6 +277,9 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
 
     /// The newcomer never runs with the key that the group lists. So the group must not count on it, whatever other members it has lost.
     fn mistype_key(&mut self) -> Result<(), Finding> {
+        if self.counts_at_once() && !self.has_quorum(&self.operator.members, 1) {
+            return self.note(NodeId::ZERO, &Note::Did(Exception::CountsAtOnce.words()));
+        }
         let at = self.start_newcomer()?;
         let node = self.operator.newest;
         self.switch_off(at)?;
@@ -270,49 +306,124 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         self.switch_off(at)
     }
 
-    /// Repeats the change that is under way. With Raft alone, a node joins by itself, and the host `at` is asked for a removal.
+    /// Founds a group that waits for that.
+    pub(super) fn found(&mut self) -> Result<(), Finding> {
+        self.require("the group is not founded", &|it| {
+            let _ = it.group.step(0, Input::Found);
+            Ok(it.group.members().all(|it| it.founding.has_begun()))
+        })?;
+        self.note(NodeId::ZERO, &Note::Did("groups founded by an act"))
+    }
+
+    /// A newcomer that has died, and that the group has made a voter after the operator has ceased to look for it.
+    pub(super) fn dead_voter(&self) -> Option<NodeId> {
+        let mut voters = self.correct().flatten().flat_map(Member::voters);
+        voters.find(|it| self.operator.dead_newcomers.contains(it))
+    }
+
+    /// Repeats the change that is under way, or ends it if the members show it.
     pub(super) fn operate(&mut self, at: usize) -> Result<(), Finding> {
-        let Some(&change) = self.operator.changes.front().filter(|_| self.is_idle(OPERATOR)) else {
-            return Ok(());
-        };
+        if let Some(node) = self.dead_voter() {
+            let _ = self.group.step(at, Input::Remove(node));
+        }
+        match self.operator.changes.front().filter(|_| self.is_idle(OPERATOR)) {
+            Some(&change) if Self::is_hybrid() => self.ask_council(change),
+            Some(&change) => self.ask_member(at, change),
+            None => Ok(()),
+        }
+    }
+
+    fn ask_council(&mut self, change: Change) -> Result<(), Finding> {
         let key_of = |id: u64| Sandbox::<M>::node(id).key.unwrap_or_default();
-        let (node, is_wanted) = match change {
-            Change::Add(node) if Self::is_hybrid() => {
-                return self.ask(OPERATOR, Request::Add(node, key_of(node.number())));
+        let request = match change {
+            Change::Add(node) => Request::Add(node, key_of(node.number())),
+            Change::AddWrongly(node) => Request::Add(node, key_of(!node.number())),
+            Change::Remove(node) => Request::Remove(node),
+            Change::Replace { old, new } => {
+                Request::Replace { old, new, key: key_of(new.number()) }
             }
-            Change::AddWrongly(node) => {
-                return self.ask(OPERATOR, Request::Add(node, key_of(!node.number())));
-            }
-            Change::Remove(node) if Self::is_hybrid() => {
-                return self.ask(OPERATOR, Request::Remove(node));
-            }
-            Change::Add(node) => (node, true),
-            Change::Remove(node) => (node, false),
         };
-        let knows =
-            |it: &Member<M>| it.own.node == node || it.voters().any(|it| it == node) == is_wanted;
+        let is_pending = match change {
+            Change::Add(new) | Change::Replace { new, .. } => {
+                let votes = self.correct().flatten().any(|it| it.voters().any(|it| it == new));
+                !votes && !self.watch.faulty.contains(&new)
+            }
+            Change::AddWrongly(_) | Change::Remove(_) => false,
+        };
+        match (self.operator.is_answered, is_pending) {
+            (false, _) => self.ask(OPERATOR, request),
+            (true, false) => self.end_change(),
+            (true, true) => Ok(()),
+        }
+    }
+
+    /// Takes the outcome of the operator's request, and goes on at once. A replacement needs rules 8, which a lost member or a liar may hold back.
+    pub(super) fn hear_council<R>(&mut self, outcome: &Outcome<R>) -> Result<(), Finding> {
+        match (outcome, self.operator.changes.front()) {
+            (Outcome::Changed, Some(_)) => self.operator.is_answered = true,
+            (Outcome::Refused(Refusal::TooNew), Some(Change::Replace { .. })) => {
+                return self.force_rules();
+            }
+            // All members that its client knows may have left.
+            (Outcome::Refused(Refusal::Unavailable), _) => _ = self.outdated.insert(OPERATOR),
+            _ => return Ok(()),
+        }
+        self.operate(0)?;
+        self.operate(0)
+    }
+
+    /// With Raft alone, a node joins by itself, and the host `at` is asked for a removal.
+    fn ask_member(&mut self, at: usize, change: Change) -> Result<(), Finding> {
+        let shows = |it: &Member<M>, node: NodeId, is_wanted: bool| {
+            let votes = it.voters().any(|it| it == node);
+            let has_left = !votes && it.pending().all(|it| it != node);
+            it.own.node == node || if is_wanted { votes } else { has_left }
+        };
+        let (new, old, input) = match change {
+            Change::Add(new) | Change::AddWrongly(new) => (Some(new), None, Input::Tick),
+            Change::Remove(old) => (None, Some(old), Input::Remove(old)),
+            Change::Replace { old, new } => (Some(new), Some(old), Input::Replace { old, new }),
+        };
+        let knows = |it: &Member<M>| {
+            let has_come = new.is_none_or(|new| shows(it, new, true));
+            Some(it.own.node) == old || (has_come && old.is_none_or(|old| shows(it, old, false)))
+        };
         // The operator believes a change only if another correct member runs and shows it.
-        let has_witness = self.correct().flatten().any(|it| it.own.node != node);
-        if has_witness && self.correct().all(|it| it.is_some_and(knows)) {
+        let is_witness = |it: &Member<M>| {
+            let votes = it.leader().is_some() && it.voters().any(|by| by == it.own.node);
+            votes && Some(it.own.node) != old
+        };
+        let successor = self.group.members().filter(|it| old.and(new) == Some(it.own.node));
+        let witnesses: Vec<_> = self.correct().chain(successor.map(Some)).collect();
+        let has_witness = witnesses.iter().flatten().any(|it| is_witness(it));
+        if has_witness && witnesses.iter().all(|it| it.is_some_and(knows)) {
             return self.end_change();
         }
-        if !is_wanted {
-            let _ = self.group.step(at, Input::Remove(node));
+        if old.is_some() {
+            let _ = self.group.step(at, input);
         }
         Ok(())
     }
 
-    pub(super) fn end_change(&mut self) -> Result<(), Finding> {
+    fn end_change(&mut self) -> Result<(), Finding> {
         let members = &mut self.operator.members;
+        self.operator.is_answered = false;
         let (node, what) = match self.operator.changes.pop_front() {
             Some(Change::Add(node)) if members.insert(node) => (node, "members added"),
             Some(Change::Remove(node)) if members.remove(&node) => (node, "members removed"),
+            Some(Change::Replace { old, new }) => {
+                members.remove(&old);
+                members.insert(new);
+                (new, "members replaced by one request")
+            }
             _ => return Ok(()),
         };
         let contacts = members.iter().map(|it| Sandbox::<M>::node(it.number()));
         self.group.config = self.group.config.clone().with_contacts(contacts);
         self.operator.changed_at = self.group.now.mono;
-        self.outdated.extend(0..CLIENTS);
+        // The other clients must follow by themselves.
+        let follow = self.has(Family::Changes) && !IS_INLINE;
+        self.outdated.extend((0..CLIENTS).filter(|it| !follow || it.is_multiple_of(2)));
         self.note(node, &Note::Did(what))
     }
 }
