@@ -225,10 +225,11 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
 
     /// Replaces a member, a faulty one first. A hybrid group needs no free slot for that.
     fn replace_in_one_request(&mut self, at: usize, choice: u8) -> Result<(), Finding> {
-        let faulty = self.operator.members.intersection(&self.watch.faulty).next();
-        let old = faulty.copied().unwrap_or(self.group.node_at(at));
-        // With Raft alone, only a silent member gives way.
-        let gives_way = Self::is_hybrid() || (faulty.is_some() && self.can_remove(old));
+        let mut faulty = self.operator.members.intersection(&self.watch.faulty);
+        let count = faulty.clone().count();
+        let old = faulty.next().copied().unwrap_or(self.group.node_at(at));
+        // With Raft alone, only a silent member gives way, and its slot is free only when all others know that.
+        let gives_way = Self::is_hybrid() || (count == 1 && self.can_remove(old));
         if !self.operator.members.contains(&old) || !self.can_add(gives_way.into()) {
             return Ok(());
         }
