@@ -331,7 +331,10 @@ impl<S: Mergeable> Degraded<S> {
             return Err(Refused::Diverged);
         }
         let weight = usize::try_from(S::weight(command)).unwrap_or(usize::MAX).max(beside.weight);
-        let restraint = self.restraint(now.mono, present, beside, weight);
+        // The default weight is the size of the type. Without an allocator that has room for a whole merge, so the encoding says more.
+        let is_default = weight == size_of::<S::Command>() && beside.weight > 0;
+        let adds = if is_default { beside.weight } else { weight };
+        let restraint = self.restraint(now.mono, present, beside, adds);
         let me = self.me;
         let copy = self.begin(present, out);
         let document = copy.state.document();
