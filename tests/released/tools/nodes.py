@@ -194,7 +194,7 @@ class Group:
         done = self.run(program, *arguments, *whom, "--timeout", f"{PATIENCE}s")
         require(done.returncode == 0, f"`{' '.join(map(str, arguments))}` has failed: {done.stderr.strip()}")
 
-    def join(self, program, restart, operator=None):
+    def join(self, program, restart):
         """Lets a new node join, and returns it. `restart(node)` makes a member of a hybrid group read its file again."""
         others, addresses, node = list(self.nodes), ",".join(self.reach.values()), max(self.reach) + 1
         self.add(node)
@@ -205,7 +205,7 @@ class Group:
             restart(other)
         self.start(node, program, ["--join", addresses, "--timeout", f"{PATIENCE}s"])
         if self.kind == "hybrid":
-            self.operate(operator or program, "council", "members", ",".join(map(str, self.nodes)))
+            self.operate(program, "council", "members", ",".join(map(str, self.nodes)))
         elif self.kind == "hybrid-many":
             self.operate(program, "cluster", "add", node)
         self.until(f"node {node} has joined", lambda: self.status(program, 0 if self.is_cluster else 1).get(node, {}).get("applied"))

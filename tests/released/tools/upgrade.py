@@ -224,8 +224,7 @@ class Upgrade:
             self.say(f"a node with the {'old' if program is self.old else 'new'} program joins")
             # A client of critical commands that runs while the members change may not learn its outcome.
             with self.load.signing if self.group.is_hybrid else contextlib.nullcontext():
-                # The new `council members` lists the nodes in the group's state, and the old one cannot add to that list.
-                self.runs[self.group.join(program, restart, operator=self.new)] = (program, ())
+                self.runs[self.group.join(program, restart)] = (program, ())
             self.load.go_on()
 
     def restore(self, leases):

@@ -1,7 +1,7 @@
 //! `quorate council members`: the operator names the members of a group with Raft and PBFT.
 //!
-//! From rules 4 on, each step is a [`MemberChange`], which lists the nodes in the group's state. Below, one decree names the slots, and
-//! each node finds the others in its own file.
+//! From rules 4 on, each step is a [`MemberChange`], which lists the nodes in the group's state unless all files have them. Below, one
+//! decree names the slots, and each node finds the others in its own file.
 
 use super::asking::{client_of, connect, failed};
 use super::members::{ONE, PAUSE, ask_all, ask_round, load, present};
@@ -231,7 +231,7 @@ impl Change<'_> {
     }
 
     fn take_step(&self, step: MemberChange, known: &mut KnownMembers) -> Verdict {
-        let mut step = host::forced(step, self.force);
+        let mut step = host::using_files(host::forced(step, self.force));
         loop {
             ask_round(known, self.asker, &|_| false);
             let next = step.next(known)?;

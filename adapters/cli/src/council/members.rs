@@ -6,7 +6,7 @@ use crate::threads::until_enough;
 use crate::verdict::Failure;
 use quorate::id::GroupId;
 use quorate::quorum;
-use quorate_host::__private::suits;
+use quorate_host::__private::{suits, with_council};
 use quorate_host::client::members::KnownMembers;
 use quorate_host::config::hybrid::Config;
 use quorate_host::group::hybrid::{Present, present_council};
@@ -72,11 +72,7 @@ pub(super) fn ask_all(config: &Config, asker: &Asker) -> Result<Config, Failure>
         return Err(Failure::Usage(LACKS_FOUNDER.to_owned()));
     }
     let suitable = Vec::from_iter(answers.iter().filter(|it| it.suits).map(|it| it.present));
-    let by_file = present_council(config, &suitable).map(|council| {
-        let mut present = config.clone();
-        present.council = council;
-        present
-    });
+    let by_file = present_council(config, &suitable).map(|it| with_council(config, it));
     let has_changed = answers.iter().any(|it| it.present.generation > 0);
     let needs_proof = has_changed && (by_file.is_none() || suitable.len() < answers.len());
     needs_proof.then(|| proved(config, asker, &answers)).flatten().or(by_file).ok_or_else(|| {

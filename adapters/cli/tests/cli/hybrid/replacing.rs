@@ -53,3 +53,29 @@ fn all_founders_are_replaced_by_nodes_that_know_only_the_present_members() {
     named.sort_unstable();
     assert_eq!(named, members, "{out}");
 }
+
+/// The command of version 0.1.1 can add no node to a group that lists its nodes.
+#[test]
+fn a_group_lists_its_nodes_only_once_a_file_lacks_a_new_one() {
+    let mut group = hybrid(4).on_both().start();
+    await_clients(&group);
+    // With a list, a file needs only some of the members.
+    let is_listed = |group: &quorate_kit::processes::Group| {
+        group.decide("lease list --council founders.toml --timeout 5s").code == Some(0)
+    };
+    group.files.write("founders.toml", &group.file(11).to_string());
+    let fifth = group.join();
+    for id in group.others(fifth) {
+        group.write_file(id, &group.ids());
+        group.restart(id);
+        await_entries(&group, id);
+    }
+    group.operate(&format!("node add {fifth} --config node{fifth}.toml")).done();
+    await_entries(&group, fifth);
+    assert!(!is_listed(&group));
+
+    let sixth = group.join();
+    group.operate(&format!("node add {sixth} --config node{sixth}.toml")).done();
+    await_entries(&group, sixth);
+    quorate_kit::await_some("the list", || is_listed(&group).then_some(()));
+}

@@ -7,7 +7,7 @@ use crate::config::hybrid::Config;
 use crate::config::{self, council};
 use crate::group::council::{Answered, Asked};
 use crate::group::hybrid::seating::REUSING;
-use crate::group::hybrid::{Decided, Epoch};
+use crate::group::hybrid::{Decided, Epoch, Present};
 use crate::group::running::Prospect;
 use crate::signing::words::Names;
 use crate::signing::{LogHash, MOST_COMMAND, PublicKey};
@@ -45,6 +45,8 @@ pub struct MemberChange {
     noted_in: Option<u32>,
     /// Whether the group may be left without a quorum that runs.
     pub(crate) is_forced: bool,
+    /// Whether the change may [go by the files](Self::goes_by_files).
+    pub(super) may_use_files: bool,
 }
 
 #[derive(Debug)]
@@ -130,6 +132,7 @@ impl MemberChange {
             lack: None,
             noted_in: None,
             is_forced: false,
+            may_use_files: false,
         }
     }
 
@@ -177,7 +180,8 @@ impl MemberChange {
                 let stays =
                     self.replaces.filter(|old| all.iter().any(|it| it.node == old.number()));
                 let Some(old) = stays else { return Ok(Step::Done) };
-                *self = Self { is_forced: self.is_forced, ..Self::remove(old) };
+                let Self { is_forced, may_use_files, .. } = *self;
+                *self = Self { is_forced, may_use_files, ..Self::remove(old) };
                 return self.next(known);
             }
             (Some(Applicant::Hybrid { address, council, key, .. }), _) => {
@@ -198,8 +202,12 @@ impl MemberChange {
             }
             (None, Some(slot)) => present.without(slot),
         };
-        let seats = seats(&config, present.and(members))?;
-        let decree = Decree::<u8>::Seat { generation: known.generation(), members, seats };
+        let decree = if self.goes_by_files(known, &config, (present, members)) {
+            Decree::<u8>::Change { members }
+        } else {
+            let seats = seats(&config, present.and(members))?;
+            Decree::Seat { generation: known.generation(), members, seats }
+        };
         let is_reusing = self.new.is_some() && is_full(known.config(), node);
         let needs =
             if is_reusing { REUSING } else { Charter::<_, LogHash>::rules_needed_by(&decree) };
@@ -220,6 +228,31 @@ impl MemberChange {
         };
         self.sent_in = Some(known.generation());
         Ok(Step::Send(asked))
+    }
+
+    /// Whether to name only slots, for which each member finds the nodes in its file. The command of version 0.1.1 can add no node to a
+    /// group that lists its nodes. So a group stays without that list while its operator puts each new node into all files.
+    ///
+    /// A removal goes the way of the change before it. If it is the first change it lists the nodes, so that files may leave that one out.
+    fn goes_by_files(
+        &self,
+        known: &KnownMembers,
+        config: &Config,
+        (present, next): (Members, Members),
+    ) -> bool {
+        if !self.may_use_files || known.config().is_seated {
+            return false;
+        }
+        let Some(slot) = next.minus(present).iter().next() else { return known.generation() > 0 };
+        let Some(key) = key_at(config, slot) else { return false };
+        let has_it = |member: &Member| {
+            let answer = known.confirmation_of(member);
+            answer.map_or(Some(false), |it| Present::has_in(it, slot, self.node.number(), &key))
+        };
+        let staying =
+            known.members(None).into_iter().filter(|it| next.contains(Slot::new(it.slot)));
+        let said = Vec::from_iter(staying.filter_map(|it| has_it(&it)));
+        !said.contains(&false) && said.len() > quorum::liars(present.len())
     }
 
     /// What to do first, unless a quorum of the next members is known to run. Without one the group would stop, and could decide no
@@ -320,6 +353,8 @@ impl MemberChange {
         match answer {
             Answer::Noted => self.noted_in = Some(generation),
             Answer::Overtaken => {}
+            // The group has begun to list its nodes.
+            Answer::Taken if std::mem::take(&mut self.may_use_files) => {}
             Answer::Taken => return taken(self.node),
             other => return refused(format!("the group refused the change: {other:?}")),
         }

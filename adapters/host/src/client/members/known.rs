@@ -36,10 +36,12 @@ pub struct KnownMembers {
 }
 
 /// The members that a node has named, and their ids if one differs from that in the configuration.
-#[derive(PartialEq, Eq, Debug)]
+#[derive(Debug)]
 struct Said {
     members: Members,
     other_ids: Option<Vec<u64>>,
+    /// The whole answer.
+    words: String,
 }
 
 fn slots_of(config: &Config) -> Members {
@@ -127,7 +129,8 @@ impl KnownMembers {
                 present.members.contains(*slot) && ids.get(slot.position()) != Some(id)
             });
             let other_ids = differs.then(|| named.into_iter().map(|it| it.1).collect());
-            self.said.insert(address.to_owned(), Said { members: present.members, other_ids });
+            let (members, words) = (present.members, answer.clone().unwrap_or_default());
+            self.said.insert(address.to_owned(), Said { members, other_ids, words });
             self.note_founders(present.members);
         }
         self.took = if number == GENERATION { took } else { self.took.saturating_add(took) };
@@ -173,8 +176,13 @@ impl KnownMembers {
 
     /// Whether this member has said in the last round that these are the members.
     pub(crate) fn has_confirmed(&self, member: &Member) -> bool {
-        self.said.get(&member.address)
-            == Some(&Said { members: slots_of(self.config()), other_ids: None })
+        self.confirmation_of(member).is_some()
+    }
+
+    /// The answer with which it has said so.
+    pub(super) fn confirmation_of(&self, member: &Member) -> Option<&str> {
+        let is_same = |it: &&Said| it.members == slots_of(self.config()) && it.other_ids.is_none();
+        self.said.get(&member.address).filter(is_same).map(|it| it.words.as_str())
     }
 
     /// The ids of the members, if a correct one has named others than the configuration has. No signature covers them until the

@@ -2,6 +2,7 @@
 
 use super::MemberChange;
 use crate::client::session::Failure;
+use crate::config::council;
 use crate::config::hybrid::Config;
 use crate::group::council::Asked;
 use crate::group::hybrid::Present;
@@ -16,6 +17,14 @@ pub const WAITING: u64 = crate::wire::diagnostics::WAITING;
 #[must_use]
 pub fn ids(config: &Config) -> Vec<u64> {
     config.ids()
+}
+
+/// The configuration with this council of its members. It keeps the other tables, for nodes that become members by the files.
+#[must_use]
+pub fn with_council(config: &Config, council: council::Config) -> Config {
+    let is_other = |it: &&council::Member| council.members.iter().all(|own| own.slot != it.slot);
+    let tables = config.council.members.iter().chain(&config.removed);
+    Config { removed: tables.filter(is_other).cloned().collect(), council, ..config.clone() }
 }
 
 /// Whether the configuration gives the members the slots that they have in this answer about the generation.
@@ -34,6 +43,13 @@ pub fn file_lacks(answer: &str, node: u64) -> bool {
 #[must_use]
 pub const fn forced(mut change: MemberChange, is_forced: bool) -> MemberChange {
     change.is_forced = is_forced;
+    change
+}
+
+/// The same change, which leaves a group without a list of its nodes while the files of all members have them.
+#[must_use]
+pub const fn using_files(mut change: MemberChange) -> MemberChange {
+    change.may_use_files = true;
     change
 }
 

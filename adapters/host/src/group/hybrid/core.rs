@@ -1,6 +1,7 @@
 //! The machine that the driver of such a node steps: a group with its replica.
 
 use super::generation::{Answers, Generation};
+use crate::config::hybrid::Config;
 use crate::group::agreement::{self, Standing};
 use crate::group::degraded::Degradable;
 use crate::group::raft::driver::Core;
@@ -113,6 +114,12 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
     /// The same machine, which calls the node at each slot by another id than its seat has.
     pub(crate) fn calling(self, nodes: Vec<u64>) -> Self {
         Self { nodes, ..self }
+    }
+
+    /// The same machine, which tells the operator the keys in this configuration.
+    pub(crate) fn naming_keys(mut self, config: &Config) -> Self {
+        self.generation.name_keys(config);
+        self
     }
 
     /// The same machine, with the snapshot at which its charter [begins](Charter::beginning_at).

@@ -537,8 +537,8 @@ fn newcomer<S: Service<Command: Codec>, P: Platform>(
     nodes.extend(Some(member.clone()).filter(|it| !nodes.contains(it)));
     let contact =
         Contact { hybrid: Some(config.clone()), ..Contact::new(nodes, group, identity.cloned()) };
-    let search = Search::beginning_at(&config, None, 0).of_newcomer(member);
-    let search = if choices.through.is_empty() { search } else { search.by_file(choices.through) };
+    let search =
+        Search::beginning_at(&config, None, 0).of_newcomer(member).by_file(choices.through);
     let left = Inheritance::<S> {
         logger: choices.logger,
         liar: choices.hybrid_liar,

@@ -232,8 +232,9 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
     }
     let (stored, members) = (store.book(), (generation.members(), &Names(config.ids())));
     let book = book_with(members, &config, (stored.me(), stored.address()), stored.applied);
-    let core =
-        GroupCore::new(group, &generation, config.ids()).restored(first.map(|it| it.snapshot));
+    let core = GroupCore::new(group, &generation, config.ids())
+        .naming_keys(&config)
+        .restored(first.map(|it| it.snapshot));
     let (generation, present) = (generation.number(), generation);
     Ok(Opened { core, store, book, council, config, generation, held_back, present })
 }

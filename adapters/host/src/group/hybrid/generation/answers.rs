@@ -3,6 +3,7 @@
 use super::{Generation, council_of};
 use crate::config::council::Config as CouncilConfig;
 use crate::config::hybrid::Config;
+use crate::signing::PublicKey;
 use crate::text::hex;
 use crate::wire::diagnostics;
 use quorate::id::{Members, Slot};
@@ -12,6 +13,13 @@ use quorate::quorum;
 pub(super) const PART: usize = 64 << 10;
 /// How the word for [`Present::nodes_in`] begins.
 const NODES: &str = "nodes=";
+/// How the word begins that has a digest of each key in the node's file.
+const KEYS: &str = "keys=";
+
+/// The entry of a key in that word.
+fn key_entry(slot: u8, key: &PublicKey) -> String {
+    format!("{slot}-{:x}", quorate::codec::digest(key.bytes()))
+}
 
 /// The configuration of the council as it is now, from what nodes have answered under [`diagnostics::GENERATION`]. None if fewer
 /// of them say the same than one correct node needs.
@@ -70,6 +78,14 @@ impl Present {
         let ids = answer.split(' ').find_map(|it| it.strip_prefix(NODES))?;
         Some(ids.split(',').filter_map(|it| it.parse().ok()))
     }
+
+    /// Whether the node that gives the same answer has this id and key at this slot. `None` if its program does not say.
+    pub(crate) fn has_in(answer: &str, slot: Slot, id: u64, key: &PublicKey) -> Option<bool> {
+        let keys = answer.split(' ').find_map(|it| it.strip_prefix(KEYS));
+        let entry = key_entry(slot.number(), key);
+        let has_key = keys.is_none_or(|all| all.split(',').any(|it| it == entry));
+        Some(Self::nodes_in(answer)?.nth(slot.position()) == Some(id) && has_key)
+    }
 }
 
 /// What a node answers to others that ask for the generation: first its number and length, then its parts.
@@ -77,7 +93,7 @@ pub(crate) struct Answers {
     number: u32,
     members: Members,
     bytes: Vec<u8>,
-    /// The words for [`Present::ids_in`] and [`Present::nodes_in`].
+    /// The words for [`Present::ids_in`], [`Present::nodes_in`] and [`Present::has_in`].
     ids: Vec<String>,
 }
 
@@ -89,6 +105,13 @@ impl Answers {
         let ids = generation.members.iter().filter_map(word).chain([all]).collect();
         let bytes = generation.to_bytes();
         Self { number: generation.number, members: generation.members, bytes, ids }
+    }
+
+    /// Also names the keys in a configuration.
+    pub(in crate::group::hybrid) fn name_keys(&mut self, config: &Config) {
+        let tables = config.council.members.iter().chain(&config.removed);
+        let entries = tables.filter_map(|it| Some(key_entry(it.slot, &it.key.parse().ok()?)));
+        self.ids.push(format!("{KEYS}{}", Vec::from_iter(entries).join(",")));
     }
 
     /// Answers with another generation. No member changes its id.
