@@ -116,3 +116,13 @@ fn a_node_ends_when_it_finds_its_data_folder_deleted() {
     assert_ne!(group.await_end(2), Some(0));
     assert!(group.log(2).contains("the data folder was deleted"), "{}", group.log(2));
 }
+
+#[test]
+fn a_node_whose_folder_is_deleted_acknowledges_nothing_although_nobody_checks_its_health() {
+    let mut group = raft(1).start();
+    group.ask("lease acquire db --holder ann --for 1h").done();
+    fs::remove_dir_all(group.folder(1)).unwrap();
+    assert_ne!(group.ask("lease acquire door --holder ann --for 1h --timeout 3s").code, Some(0));
+    let line = crate::groups::await_failure(&mut group, 1);
+    assert!(line.contains("the data folder was deleted"), "{line}");
+}

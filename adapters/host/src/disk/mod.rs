@@ -24,4 +24,6 @@ pub mod transient;
 
 pub(crate) use interface::ZEROS;
 pub use interface::{Disk, Error};
+#[cfg(feature = "node")]
+pub(crate) use real::GONE;
 pub use real::{RealDisk, RealFile};

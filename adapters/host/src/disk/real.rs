@@ -13,13 +13,19 @@ use std::path::{Path, PathBuf};
 /// A folder of the operating system.
 ///
 /// Opening or listing is tried again for ten seconds while it fails for a [passing](crate::disk::transient) reason, such as too
-/// many open files, because it has changed nothing; a failed write or sync is never tried again.
+/// many open files, because it has changed nothing; a failed write or sync is never tried again. A sync fails once the folder is deleted.
 #[derive(Debug)]
 pub struct RealDisk {
     path: PathBuf,
     /// Kept open, so that a sync reaches this folder even if its path is renamed.
     folder: File,
+    /// Whether the file system counts the links of a folder.
+    counts_links: bool,
 }
+
+/// Why a sync fails in a folder that was deleted. Its open files still take writes, which nobody will ever read.
+pub(crate) const GONE: &str = "the data folder was deleted while the node ran, so the node can store nothing; treat it as a node that \
+    has lost its disk";
 
 /// An open file of a [`RealDisk`], with its path for error messages.
 #[derive(Debug)]
@@ -35,7 +41,17 @@ impl RealDisk {
         make_folder(&path)?;
         let folder =
             repeat(|| File::open(&path)).map_err(|e| Error::new("open", show(&path), e))?;
-        Ok(RealDisk { path, folder })
+        let counts_links = folder.metadata().is_ok_and(|it| it.nlink() > 0);
+        Ok(RealDisk { path, folder, counts_links })
+    }
+
+    /// Fails if the folder was deleted.
+    fn check_folder(&self) -> Result<(), Error> {
+        if self.counts_links && self.folder.metadata().is_ok_and(|it| it.nlink() == 0) {
+            let source = io::Error::new(io::ErrorKind::NotFound, GONE);
+            return Err(Error::Io { action: "sync", file: show(&self.path), source });
+        }
+        Ok(())
     }
 
     fn open_with(&self, name: &str, options: &OpenOptions) -> Result<RealFile, Error> {
@@ -103,7 +119,8 @@ impl Disk for RealDisk {
     }
 
     fn sync(&self, file: &RealFile) -> Result<(), Error> {
-        file.file.sync_data().map_err(|e| Error::new("sync", show(&file.path), e))
+        file.file.sync_data().map_err(|e| Error::new("sync", show(&file.path), e))?;
+        self.check_folder()
     }
 
     fn rename(&self, from: &str, to: &str) -> Result<(), Error> {

@@ -178,6 +178,17 @@ pub(crate) enum Durable {
 }
 
 impl Durable {
+    /// Whether the job has found the data folder deleted.
+    pub(super) fn is_folder_gone(&self) -> bool {
+        match self {
+            Self::Log(Err(DiskFailed(why)))
+            | Self::Council(Err(DiskFailed(why)))
+            | Self::Shared(Err(DiskFailed(why)))
+            | Self::Probed(Err(why)) => why.contains(disk::GONE),
+            _ => false,
+        }
+    }
+
     /// Why a log was not written, if that is what this says.
     pub(super) fn failure(self) -> Option<DiskFailed> {
         match self {

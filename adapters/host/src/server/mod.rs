@@ -312,8 +312,8 @@ impl Server {
 
     fn take_written(&mut self, written: disks::Written) {
         match self.io.written(written) {
-            Ok(Some(disks::Durable::Probed(Err(why)))) if why == crate::observer::health::GONE => {
-                self.abandon(Stopped::for_good(why));
+            Ok(Some(durable)) if durable.is_folder_gone() => {
+                self.abandon(Stopped::for_good(crate::disk::GONE));
             }
             Ok(durable) => durable.into_iter().for_each(|it| self.take(Happened::Durable(it))),
             Err(failed) => self.abandon(failed.into()),

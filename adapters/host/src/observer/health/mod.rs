@@ -35,7 +35,7 @@ mod check;
 mod probe;
 
 pub(crate) use check::Health;
-pub(crate) use probe::{DiskProbe, GONE, Probed, probe};
+pub(crate) use probe::{DiskProbe, Probed, probe};
 
 use quorate::time::Span;
 

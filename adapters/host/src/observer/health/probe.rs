@@ -4,7 +4,7 @@
 //! time. The file loses its name before it is written, and leaves nothing in the folder.
 
 use super::{Readiness, STALL};
-use crate::disk::{Disk, Error};
+use crate::disk::{Disk, Error, GONE};
 use quorate::time::{Instant, Span};
 use std::io::ErrorKind;
 use std::path::PathBuf;
@@ -13,10 +13,6 @@ use std::path::PathBuf;
 const FRESH: Span = Span::secs(1);
 /// The name of the file.
 const NAME: &str = "probe";
-
-/// The result in a folder that was deleted. The node must end then, because its open files still take writes.
-pub(crate) const GONE: &str = "the data folder was deleted while the node ran, so the node can store nothing; treat it as a node that \
-    has lost its disk";
 
 /// The result of a probe: why the disk took no write, if it did not.
 pub(crate) type Probed = Result<(), String>;
