@@ -75,3 +75,18 @@ fn a_connection_under_way_is_no_silence_for_five_seconds() {
         }
     }
 }
+
+#[test]
+fn a_failed_look_up_is_never_silence() {
+    let (mut world, [earlier, later]) = restored();
+    world.start_on(2, later);
+    world.pass(3_000);
+    world.start_as(Launch { config: naming_second(3, 1), computer: earlier, ..world.launch(1) });
+    world.pass(90_000);
+    assert_eq!(world[1].said("grants leases alone"), 0);
+    assert_eq!(world[1].said("until the name of node 2"), 1);
+    let found = vec![([127, 0, 0, 1], 7_002).into()];
+    world[1].computer.state().names.insert("two:7002".to_owned(), found);
+    world.pass(5_000);
+    assert!(world[1].failure().contains("was restored or recovered, but node 2"));
+}

@@ -2,7 +2,7 @@
 //!
 //! A member of a group that began anew asks the other nodes of its configuration file how their groups stand, unless a majority of
 //! the nodes in the file are members of its own. A node that is the only member takes part once all have answered or were silent for
-//! [`PATIENCE`]. A node is not silent until its name was found and the first connection to it has ended, or [`LONGEST`] has passed.
+//! [`PATIENCE`]. A node is not silent until its name was found and the first connection to it has ended, however long that takes.
 //! A node listens before it asks, so of two that reach each other the later one hears of the earlier one. A node ends
 //! for good in these cases:
 //!
@@ -34,8 +34,8 @@ use std::path::PathBuf;
 
 /// How long a node waits for the answers when it starts.
 const PATIENCE: Span = Span::secs(2);
-/// How long it waits for a first attempt that does not end.
-const LONGEST: Span = Span::secs(60);
+/// After how long it says which names it waits for.
+const TELLS: Span = Span::secs(10);
 /// After how many answers of other nodes one that has given none counts as stopped. All are asked equally often.
 const OUTLASTED: u32 = 100;
 
@@ -312,8 +312,20 @@ impl GroupRecord {
             return Founding::Asks;
         }
         let waited = now.since(*rivals.since.get_or_insert(now));
-        let patience = if rivals.awaited.is_empty() { PATIENCE } else { LONGEST };
-        if rivals.running.len() < rivals.named.len() && waited < patience {
+        let is_open = |it: &&(NodeId, String)| {
+            rivals.awaited.contains(&it.0) && !rivals.running.contains_key(&it.0)
+        };
+        let open = Vec::from_iter(rivals.named.iter().filter(is_open).cloned());
+        if !open.is_empty() {
+            for (node, address) in open.into_iter().filter(|_| waited >= TELLS) {
+                self.log(node, format!(
+                    "takes no part until the name of node {node}, {address}, is found, because another group may run there; if that node \
+                     will not return, remove its [[member]] from the file and start this node again"
+                ));
+            }
+            return Founding::Asks;
+        }
+        if rivals.running.len() < rivals.named.len() && waited < PATIENCE {
             return Founding::Asks;
         }
         (rivals.waits, rivals.is_new) = (false, false);
