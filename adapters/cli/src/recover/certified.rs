@@ -173,6 +173,9 @@ pub(super) fn restore(
     show(
         "lost: everything that was acknowledged after the backup; a holder may still use a lease from that time until it runs out",
     )?;
+    show(
+        "the clients that the operator had added, changed or locked out stay so, whatever the files say",
+    )?;
     let when = if floor.is_some() { "" } else { " within an hour" };
     show(&format!(
         "run the same command on every other founder{when}, with its own file and with --at {position}"

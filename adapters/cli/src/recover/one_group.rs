@@ -31,7 +31,8 @@ pub(crate) struct Lost {
     /// The number of the group.
     #[arg(value_name = "N", value_parser = number)]
     group: u64,
-    /// The ids of the group's nodes that do not answer. You declare that they are stopped, and not only cut off.
+    /// The ids of the group's nodes that do not answer. You declare that they are stopped, and not only cut off. Their disks must never
+    /// start again: remove these nodes, or replace them with empty ones.
     #[arg(long, value_name = "ID,ID", value_delimiter = ',', value_parser = number)]
     stopped: Vec<u64>,
     #[command(flatten)]

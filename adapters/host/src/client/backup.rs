@@ -14,8 +14,8 @@ use std::io;
 #[derive(Debug, Default)]
 pub struct Download {
     parts: u64,
-    is_certified: bool,
-    is_unsigned: bool,
+    /// The number of the first request, unless it is that of a plain backup.
+    first: Option<u64>,
     file: Vec<u8>,
 }
 
@@ -23,20 +23,27 @@ impl Download {
     /// Fetches the newest certified state that a member of a hybrid group has. Check it with [`Trust`](crate::start::certified::Trust).
     #[must_use]
     pub fn certified() -> Self {
-        Self { is_certified: true, ..Self::default() }
+        Self { first: Some(diagnostics::CERTIFIED_BACKUP), ..Self::default() }
     }
 
     /// Fetches the present state of a hybrid group from a member that may lie. Never restore that.
     #[doc(hidden)]
     #[must_use]
     pub fn unsigned() -> Self {
-        Self { is_unsigned: true, ..Self::default() }
+        Self { first: Some(diagnostics::UNSIGNED_STATE), ..Self::default() }
+    }
+
+    /// Fetches the log of a hybrid replica with its node's signature, for the recovery of its group.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn signed_log() -> Self {
+        Self { first: Some(diagnostics::SIGNED_LOG), ..Self::default() }
     }
 
     /// Whether it was made by [`certified`](Self::certified).
     #[must_use]
     pub const fn is_certified(&self) -> bool {
-        self.is_certified
+        matches!(self.first, Some(diagnostics::CERTIFIED_BACKUP))
     }
 
     /// The frame of the next request.
@@ -44,11 +51,8 @@ impl Download {
     /// # Errors
     /// As [`frame::encode`].
     pub fn request(&self, group: GroupId) -> Result<Vec<u8>, frame::Error> {
-        let number = match self.parts {
-            0 if self.is_certified => diagnostics::CERTIFIED_BACKUP,
-            0 if self.is_unsigned => diagnostics::UNSIGNED_STATE,
-            parts => diagnostics::BACKUP.saturating_sub(parts),
-        };
+        let first = self.first.filter(|_| self.parts == 0);
+        let number = first.unwrap_or(diagnostics::BACKUP.saturating_sub(self.parts));
         diagnostics::request_under(number, group)
     }
 

@@ -44,6 +44,8 @@ pub struct Refounded {
     pub at: Index,
     /// Its first state. `None` if an earlier command has done the work.
     pub state: Option<Backup>,
+    /// The state of the newest replica that ran, if a backup has taken its place.
+    pub dropped: Option<Backup>,
 }
 
 /// Why a round has not ended the command.
@@ -69,8 +71,17 @@ pub fn refound(
         )));
     }
     let source = backup.map(|it| digest(&it.state));
-    let mut it =
-        Command { exchange, nodes, group, backup, source, stopped, number: random, offer: None };
+    let mut it = Command {
+        exchange,
+        nodes,
+        group,
+        backup,
+        source,
+        stopped,
+        number: random,
+        offer: None,
+        dropped: None,
+    };
     loop {
         match it.round() {
             Ok(done) => return Ok(done),
@@ -102,6 +113,8 @@ struct Command<'a> {
     /// That of the last attempt.
     number: u64,
     offer: Option<Offer>,
+    /// [`Refounded::dropped`], once the survivor has answered.
+    dropped: Option<Option<Backup>>,
 }
 
 /// Whether these replicas alone can elect one of them. The placement cannot tell that while a group moves.
@@ -147,6 +160,7 @@ impl Command<'_> {
             return Ok(Refounded {
                 at,
                 state: self.offer.take().filter(|_| is_own).map(|it| it.state),
+                dropped: self.dropped.take().flatten().filter(|_| is_own),
             });
         }
         self.check_stopped(&running, &silent)?;
@@ -157,9 +171,16 @@ impl Command<'_> {
             "no node that runs has a state of group {group}; use `quorate group restore` with a backup, which `quorate recover --into DIR` \
              can make of a stopped node's data"
         )))?;
-        self.number = self.number.wrapping_add(1);
-        let attempt = Attempt { number: self.number, epoch: survey.epoch };
-        let state = self.transfer(founder, attempt)?;
+        if self.backup.is_some() && newest.is_some() && self.dropped.is_none() {
+            let attempt = self.next_attempt(&survey);
+            self.dropped = Some(match self.transfer(founder, attempt, None) {
+                // The backup may be needed because the node cannot read its replica.
+                Err(Halt::Refused(_)) => None,
+                other => Some(other?),
+            });
+        }
+        let attempt = self.next_attempt(&survey);
+        let state = self.transfer(founder, attempt, self.backup)?;
         let survivors = running.iter().map(|it| it.0.clone()).collect();
         if self.offer.replace(Offer { state, at: None, epoch: survey.epoch, survivors }).is_none() {
             self.exchange.extend();
@@ -172,6 +193,11 @@ impl Command<'_> {
             self.exchange.pause().map_err(|_| Halt::NotYet(None))?;
         }
         Err(Halt::NotYet(None))
+    }
+
+    const fn next_attempt(&mut self, survey: &Survey) -> Attempt {
+        self.number = self.number.wrapping_add(1);
+        Attempt { number: self.number, epoch: survey.epoch }
     }
 
     /// Exactly the replicas that do not answer must be declared stopped, and the cluster must not hear them either.
@@ -193,7 +219,7 @@ impl Command<'_> {
         let all = Vec::from_iter(silent.iter().map(|it| it.node.to_string())).join(",");
         Err(Halt::Refused(format!(
             "group {group} has replicas that do not answer, and that may still grant leases; if their nodes can return, start them, and nothing is \
-             lost. Otherwise make sure that they are stopped, and give --stopped {all}"
+             lost. Otherwise make sure that their disks never start again, and give --stopped {all}"
         )))
     }
 
@@ -207,8 +233,13 @@ impl Command<'_> {
     }
 
     /// Gives the founder the backup, or lets it make one of its replica. Returns that.
-    fn transfer(&mut self, founder: &str, attempt: Attempt) -> Result<Backup, Halt> {
-        let (backup, mut file) = (self.backup, Vec::new());
+    fn transfer(
+        &mut self,
+        founder: &str,
+        attempt: Attempt,
+        backup: Option<&Backup>,
+    ) -> Result<Backup, Halt> {
+        let mut file = Vec::new();
         let mut send = |step| match self.ask(founder, &step)? {
             Said::Part(bytes) => Ok(bytes),
             _ => Err(Halt::NotYet(None)),

@@ -41,6 +41,7 @@
 #![warn(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 mod cache;
+mod claim;
 mod decree;
 pub(crate) mod deferred;
 mod draft;
@@ -63,6 +64,7 @@ pub(crate) mod words;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use claim::Claim;
 pub(crate) use draft::Draft;
 pub use former_keys::FormerKeys;
 pub use hash::{LogHash, LogHasher};

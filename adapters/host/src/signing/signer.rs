@@ -107,6 +107,11 @@ impl Signer {
         Hello::sign(self.counted(), &self.scope, Speaker::Member(self.me), to, nonce)
     }
 
+    /// Signs what the node says outside the council.
+    pub(crate) fn claim(&self, claim: super::Claim<'_>) -> Signature {
+        claim.sign(self.counted())
+    }
+
     /// Signs a message.
     #[must_use]
     pub fn message(&self, what: Message) -> Checked<Signed<Message>> {

@@ -13,7 +13,7 @@ use crate::config::cluster::NODES;
 use crate::config::hybrid_cluster::LEAST;
 use crate::config::{ServerConfig, hybrid, hybrid_cluster};
 use crate::disk::folder::StateLimits;
-use crate::group::hybrid::certified_backup::{Signers, checked, revoked_in};
+use crate::group::hybrid::certified_backup::{Listed, Listings, Signers, checked, listings_in};
 use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory, Node, Response};
 use crate::group::hybrid_cluster::site::Site;
 use crate::service::Service;
@@ -24,7 +24,7 @@ use crate::storage::backup::{
 };
 use crate::storage::platform::{Os, Platform as _};
 use quorate::codec::Codec;
-use quorate::id::{ClientId, GroupId, Index, Members, NodeId, Slot};
+use quorate::id::{GroupId, Index, Members, NodeId, Slot};
 use quorate::replica::Replica;
 use quorate::rules::RulesNumber;
 use quorate::time::{Span, Wall};
@@ -34,6 +34,9 @@ use std::fmt;
 const VALID: Span = Span::secs(3_600);
 /// The bits of a position that name the founders. They move it by at most 66 ms.
 const MARK: u64 = 0xffff;
+
+/// The rules from which a group lists its clients.
+const LISTING: RulesNumber = RulesNumber::new(3).expect("this program knows them");
 
 /// Why a backup is not believed, or not restored. It says what to do.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -103,13 +106,15 @@ pub struct Trust {
     cluster: Option<(hybrid_cluster::Config, Directory, Backup)>,
     /// The groups that a restore begins empty.
     missing: SortedSet<GroupId>,
+    /// What the operator had listed in the directory's own group.
+    clients: Vec<Listed>,
 }
 
 impl Trust {
     /// For the group of a node with this file.
     #[must_use]
     pub const fn of_group(file: hybrid::Config) -> Self {
-        Self { file, cluster: None, missing: SortedSet::new() }
+        Self { file, cluster: None, missing: SortedSet::new(), clients: Vec::new() }
     }
 
     /// For the cluster of a node with this file. The backup of its directory says who has each other group.
@@ -121,7 +126,8 @@ impl Trust {
             .map_err(|why| about(DIRECTORY, &why))?;
         let state = replica(&file.directory, &backup, Directory::default())?.state().clone();
         let of_directory = Self::of_group(file.directory.clone());
-        Ok(Self { cluster: Some((file, state, backup)), ..of_directory })
+        let clients = kept(listings_in::<Directory>(directory), &state);
+        Ok(Self { cluster: Some((file, state, backup)), clients, ..of_directory })
     }
 
     /// The groups of which a restore needs a backup, without the directory.
@@ -186,10 +192,10 @@ impl Trust {
     ) -> Result<u64, Refusal> {
         self.check_founder(new)?;
         let plain = self.checked::<S>(GroupId::new(self.file.node.group.id), backup)?;
-        refuse_revoked(&revoked_in::<S>(backup, new))?;
+        let clients = kept(listings_in::<S>(backup), &Directory::default());
         let replica = replica(new, &plain, state)?;
         let at = at.for_founders(new, Reached::of(replica.applied()))?;
-        let first = first(replica, (at, founders(new)), |_| ())?;
+        let first = first(replica, (at, founders(new)), clients, |_| ())?;
         restored::write(&Os, new, [(GroupId::new(new.node.group.id), first)].into())
             .map(|()| at.number())
             .map_err(refusal)
@@ -214,9 +220,11 @@ impl Trust {
         let (_, former, of_directory) = self.cluster.as_ref().ok_or_else(|| refusal(why))?;
         self.check_founder(file)?;
         // A node checks the groups of the others too, so that all founders succeed or none.
-        let mut backups = SortedMap::new();
+        let (mut backups, mut clients) = (SortedMap::new(), SortedMap::new());
         for group in former.groups.keys().filter(|it| !self.missing.contains(it)) {
-            backups.insert(*group, self.checked::<S>(*group, &load(*group).map_err(Refusal)?)?);
+            let backup = load(*group).map_err(Refusal)?;
+            backups.insert(*group, self.checked::<S>(*group, &backup)?);
+            clients.insert(*group, kept(listings_in::<S>(&backup), former));
         }
         let at =
             at.for_founders(file, Reached::in_backups(backups.values().chain([of_directory])))?;
@@ -226,7 +234,7 @@ impl Trust {
             state.set_rules_number(super::hybrid_cluster::rules());
             let mut empty = empty_replica(&file.node, state).map_err(refusal)?;
             empty.assume_applied(replica(file, of_directory, Directory::default())?.applied());
-            first(empty, (at, founders), |_| ())
+            first(empty, (at, founders), Vec::new(), |_| ())
         };
         for founders in LEAST..=NODES {
             directory.blanks.insert(founders as u8, blank(Members::first(founders))?.snapshot);
@@ -234,7 +242,13 @@ impl Trust {
         for (group, placement) in &directory.groups {
             let first = match backups.remove(group) {
                 Some(backup) => {
-                    first(replica(file, &backup, state())?, (at, placement.members), |_| ())?
+                    let clients = clients.remove(group).unwrap_or_default();
+                    first(
+                        replica(file, &backup, state())?,
+                        (at, placement.members),
+                        clients,
+                        |_| (),
+                    )?
                 }
                 None => blank(placement.members)?,
             };
@@ -243,6 +257,7 @@ impl Trust {
         let first = first(
             replica(file, of_directory, Directory::default())?,
             (at, founders(file)),
+            self.clients.clone(),
             |it| *it = directory,
         )?;
         all.insert(DIRECTORY, First { rules: super::hybrid_cluster::rules(), ..first });
@@ -299,16 +314,13 @@ impl Trust {
     }
 }
 
-/// A restored group takes its clients from the files of its founders.
-fn refuse_revoked(clients: &[ClientId]) -> Result<(), Refusal> {
-    if clients.is_empty() {
-        return Ok(());
-    }
-    let ids = Vec::from_iter(clients.iter().map(ClientId::to_string)).join(", ");
-    Err(Refusal(format!(
-        "the operator has revoked the keys that the file has for these clients: {ids}; delete their [[client]] tables in the files of all \
-         founders. After the restore, `quorate council client` can add them with new keys"
-    )))
+/// The listings with which a restored group begins. A key that the directory has for all groups comes from there.
+fn kept(listings: Option<Listings>, directory: &Directory) -> Vec<Listed> {
+    let is_own = |&(client, key, holder): &Listed| match directory.annex.clients.get(&client) {
+        Some(of_all) => *of_all != (key, holder) && (key.is_none() || key == of_all.0),
+        None => true,
+    };
+    listings.into_iter().flat_map(|it| it.clients).filter(is_own).collect()
 }
 
 fn about(group: GroupId, what: &str) -> Refusal {
@@ -331,6 +343,7 @@ fn replica<S: Service>(
 fn first<S: Service>(
     mut replica: Replica<S>,
     (at, voters): (Index, Members),
+    clients: Vec<Listed>,
     prepare: impl FnOnce(&mut S),
 ) -> Result<First, Refusal> {
     if at <= replica.applied().entry.index {
@@ -338,13 +351,18 @@ fn first<S: Service>(
     }
     let Ok(()) = replica.begin_group(at, |it| {
         prepare(it);
+        if !clients.is_empty() && it.rules_number().is_some_and(|it| it < LISTING) {
+            it.set_rules_number(LISTING);
+        }
         Ok::<_, std::convert::Infallible>(())
     });
     let mut snapshot = Vec::new();
     replica
         .write_backup_as(|_| None::<S::Response>, (0, voters), &mut snapshot)
         .map_err(|_| refusal(backup::Error::State))?;
-    Ok(First { rules: replica.state().rules_number().unwrap_or(RulesNumber::FIRST), snapshot })
+    let least = if clients.is_empty() { RulesNumber::FIRST } else { LISTING };
+    let rules = replica.state().rules_number().map_or(least, |it| it.max(least));
+    Ok(First { rules, snapshot, clients })
 }
 
 /// The directory in which the founders of a file have the former groups.

@@ -51,10 +51,12 @@ pub fn open_with<S: Service>(
     state: S,
 ) -> Result<(Member<S>, Store), OpenError> {
     let records = Outbox::Folder(config.data.clone());
+    let state = rules::at_first(state);
     open_after(&Os, config, None, (settings.accept_copy, records), settings.keys.clone(), state)
 }
 
 /// Like [`open`], on any platform, for a council that may continue another one. A group with PBFT alone has no `beginning`.
+/// `state` has the rules number with which the council has begun.
 pub(crate) fn open_after<S: Service, P: Platform>(
     platform: &P,
     config: &Config,
@@ -127,7 +129,7 @@ pub fn open_on<S: Service, D: Disk>(
     let has_steady_clock = steady_file::open_on(&states, is_new).map_err(unusable)?;
     let beginning = Beginning { has_steady_clock, ..Beginning::default() };
     let options = Options { segment_bytes: SEGMENT, salt: config.salt() };
-    recover(config, beginning, keys, (log, states), options, state)
+    recover(config, beginning, keys, (log, states), options, rules::at_first(state))
 }
 
 /// Like [`open_on`], for a member that an older program has begun, with log segments of this length. A simulator would spend most of its time
@@ -141,7 +143,7 @@ pub fn open_with_segments<S: Service, D: Disk>(
     state: S,
 ) -> Result<(Member<S>, Store<D>), OpenError> {
     let options = Options { segment_bytes, salt: config.salt() };
-    recover(config, Beginning::default(), keys, disks, options, state)
+    recover(config, Beginning::default(), keys, disks, options, rules::at_first(state))
 }
 
 fn recover<S: Service, D: Disk>(
@@ -172,7 +174,7 @@ fn recover<S: Service, D: Disk>(
         beginning,
         (keys, Arc::default(), Paths::Never),
         (stored, Arc::clone(&syncs)),
-        rules::at_first(state),
+        state,
     )?;
     let appends = Arc::clone(&member.host.appends);
     Ok((member, Store { log, states, logged, appends, base: None, syncs, _lock: None }))

@@ -217,7 +217,7 @@ pub(crate) fn recover<S: Service<Command: Codec>>(
     });
     let alone = alone.transpose().map_err(|it| StartError::Node(OpenError::Aside(it)))?;
     let book = book_with((members, names), config, (own.id, own.address), stored.applied);
-    let blank = || seat.blank.map(|it| First { rules, snapshot: it.to_vec() });
+    let blank = || seat.blank.map(|it| First { rules, snapshot: it.to_vec(), clients: Vec::new() });
     let first = own.restored.remove(&id).or_else(blank).filter(|_| generation.number() == 0);
     let mut charter = first.as_ref().map_or_else(
         || Ok(Rules::beginning_with(members, &own.limits, rules)),

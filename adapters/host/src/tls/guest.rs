@@ -2,7 +2,9 @@
 
 use super::{any_node, name, one_node};
 use crate::service::Service;
-use crate::wire::diagnostics::{CERTIFIED_BACKUP, UNSIGNED_STATE, export_asked, part_asked};
+use crate::wire::diagnostics::{
+    CERTIFIED_BACKUP, SIGNED_LOG, UNSIGNED_STATE, export_asked, part_asked,
+};
 use crate::wire::frame::{self, Kind};
 use crate::wire::introduction::FirstFrame;
 use crate::wire::protocol::{Ask, Hello, Reply, ReplyBody, Request};
@@ -74,7 +76,7 @@ impl Role {
         match request.ask {
             Ask::Status
                 if part_asked(request.number).or(export_asked(request.number)).is_some()
-                    || matches!(request.number, CERTIFIED_BACKUP | UNSIGNED_STATE) =>
+                    || matches!(request.number, CERTIFIED_BACKUP | SIGNED_LOG | UNSIGNED_STATE) =>
             {
                 Self::Administer
             }

@@ -85,6 +85,9 @@ pub(crate) const CERTIFIED_BACKUP: u64 = BACKUP + 1;
 /// The same for the present state on one node's word, which is enough to find the mergeable changes that a group lacks.
 pub(crate) const UNSIGNED_STATE: u64 = BACKUP + 2;
 
+/// The same for the [log](crate::group::hybrid::signed_log) of a hybrid replica, with its node's signature.
+pub(crate) const SIGNED_LOG: u64 = BACKUP + 3;
+
 /// The number of the request for the first part of a database's backup. The further parts have the numbers below it.
 pub(crate) const EXPORT: u64 = u64::MAX - 1_000_000;
 

@@ -115,6 +115,15 @@ fn a_group_is_recovered_only_if_it_is_lost_and_its_dead_nodes_can_leave_then() {
 }
 
 #[test]
+fn a_restore_returns_the_newer_state_that_it_drops() {
+    let (mut world, all, backup) = cluster();
+    world.pass(500);
+    all[1..].iter().for_each(|id| drop(world.kill(*id)));
+    let dropped = run(&mut world, Some(&backup), &all[1..]).unwrap().dropped.unwrap();
+    assert!(dropped.node == u64::from(all[0]) && dropped.last.index > backup.last.index);
+}
+
+#[test]
 fn clocks_that_are_set_forward_while_a_group_is_lost_end_no_lease() {
     let (mut world, all, _) = cluster();
     all[1..].iter().for_each(|id| drop(world.kill(*id)));

@@ -450,7 +450,21 @@ pub fn join(joining: Joining, nodes: &[String], timeout: Duration) -> Result<Slo
 
 /// For `__private`.
 pub(crate) mod raw {
-    use super::{Asker, Duration, Failure, GroupId, ReplyBody};
+    use super::{
+        Asker, Backup, Download, Duration, Failure, GroupId, Instant, ReplyBody, download,
+    };
+
+    /// Fetches the signed log of a hybrid replica. Nothing in it is checked.
+    #[must_use]
+    pub fn signed_log(
+        asker: &Asker,
+        address: &str,
+        group: GroupId,
+        within: Duration,
+    ) -> Option<Backup> {
+        let until = Instant::now().checked_add(within)?;
+        download(Download::signed_log(), address, group, within, until, asker.identity()).ok()
+    }
 
     /// Sends the frame of a request to one node.
     ///

@@ -1,7 +1,9 @@
 //! Clients and their holders are part of the group's state.
 
 use super::{await_clients, hybrid};
-use quorate_kit::processes::{Group, NodeFile};
+use crate::groups::launch;
+use quorate_kit::Kind;
+use quorate_kit::processes::{Group, Launch, NodeFile};
 
 /// Lists the client 2 in a file, with the key in the file `key` and the holder `bob`.
 fn add_bob(group: &Group, file: &mut NodeFile, key: &str) {
@@ -80,22 +82,84 @@ fn a_client_that_is_added_to_the_files_is_listed() {
     assert!(as_bob("lease migrate db --to ann").contains("belongs to ann"));
 }
 
+/// Gives the four founders new keys and the state of a backup, and starts them. The files keep their clients.
+fn restore_all(group: &mut Group, backup: &str) {
+    group.files.write("former.toml", &group.file(group.ids()[0]).to_string());
+    group.ids().into_iter().for_each(|id| group.lose_disk(id));
+    for id in group.ids() {
+        group.write_file(id, &group.ids());
+        group.edit(id, |file| add_bob(group, file, "bob"));
+    }
+    for id in group.ids() {
+        group.run_on(id, &format!("restore {backup} --trust former.toml --tokens-above 0")).done();
+    }
+    group.start_all();
+}
+
+fn with_bob(launch: Launch) -> Group {
+    let mut group = launch.write();
+    group.ids().into_iter().for_each(|id| group.edit(id, |file| add_bob(&group, file, "bob")));
+    group.start_all();
+    group
+}
+
+/// Whether the client with this key may sign for bob in a group that works.
+fn signs(group: &Group, key: &str, options: &str) -> bool {
+    group.decide(&format!("lease list {options}")).done();
+    let line =
+        format!("lease acquire of-{key} --holder bob --for 1h --key {key} --timeout 4s {options}");
+    group.decide(&line).code == Some(0)
+}
+
 #[test]
-fn a_restore_refuses_files_with_a_revoked_key() {
-    let folder = quorate_kit::processes::Folder::new(crate::program::PROGRAM);
-    let nodes = crate::init::start(&folder, 4, " --tolerates byzantine --no-tls");
-    let operator = "--config node1.toml --key keys/operator.key --timeout 30s";
-    let key = folder.run("council key keys/second.key").done();
-    folder
-        .run(&format!("council client 1 --public-key {} --holder admin {operator}", key.trim()))
-        .done();
-    let first = folder.run("council key keys/admin.key").done();
-    folder.write("second.toml", &folder.read("node1.toml").replace(first.trim(), key.trim()));
-    folder.run("backup saved --council second.toml --key keys/second.key --timeout 30s").done();
-    drop(nodes);
-    folder.run("init new --tolerates byzantine --no-tls").done();
-    let restore = "restore saved --trust node1.toml --config new/node1.toml";
-    assert!(folder.run(restore).failed(1).contains("for these clients: 1;"));
-    folder.shell("sed -i '/^..client..$/,/^holder/d' new/node1.toml");
-    folder.run(restore).done();
+fn a_key_that_was_replaced_stays_revoked_through_two_restores() {
+    let mut group = with_bob(hybrid(4));
+    await_clients(&group);
+    let key = group.run("council key new").done();
+    as_operator(&group, &format!("2 --public-key {} --holder bob", key.trim()));
+    for backup in ["first", "second"] {
+        group.decide(&format!("backup {backup}")).done();
+        restore_all(&mut group, backup);
+        assert!(!signs(&group, "bob", "--group 1"), "after the {backup} restore");
+    }
+    group.files.write("new.toml", &{
+        let former = group.run("council key bob").done();
+        group.file(11).to_string().replace(former.trim(), key.trim())
+    });
+    group.decide("lease acquire db --holder bob --for 1h --key new --council new.toml").done();
+}
+
+#[test]
+fn a_lock_out_in_one_group_outlasts_the_restore_of_its_cluster() {
+    let mut group = with_bob(launch(Kind::HybridCluster, 4));
+    assert_eq!(group.operate("group create 1-2").code, Some(0));
+    as_operator(&group, "2 --remove --group 1");
+    group.decide("backup saved --group 0").done();
+    restore_all(&mut group, "saved");
+    assert!(!signs(&group, "bob", "--group 1"));
+    group.decide("lease acquire db --holder bob --for 1h --key bob --group 2").done();
+}
+
+#[test]
+fn a_lock_out_after_the_backup_outlasts_the_restore_of_its_group_which_names_what_it_drops() {
+    let mut group = with_bob(launch(Kind::HybridCluster, 7).set("replication_factor", 4));
+    assert_eq!(group.operate("group create 1").code, Some(0));
+    group.await_line(1, "the group has rules 8");
+    group.decide("backup saved --group 0").done();
+    group.decide("lease acquire door --holder ann --for 1h --group 1").done();
+    as_operator(&group, "2 --remove --group 1");
+    group.decide("lease list --group 1").done();
+    let rows = group.ask("members --group 1 --json").rows();
+    let lost = [2, 3].map(|at| rows[at]["node"].as_u64().unwrap() as u8);
+    lost.into_iter().for_each(|id| group.kill(id));
+    let line = format!("group restore 1 saved/1.backup --stopped {},{}", lost[0], lost[1]);
+    let out = group.operate(&line).out;
+    for words in [
+        "and may still be held: door by ann",
+        "client 2 stays locked out",
+        "must never start again",
+    ] {
+        assert!(out.contains(words), "{out}");
+    }
+    assert!(!signs(&group, "bob", "--group 1"));
 }

@@ -11,7 +11,8 @@ use crate::signing::PublicKey;
 use crate::storage::backup::Backup;
 use crate::wire::generation::group_of;
 use quorate::codec::Codec;
-use quorate::id::{ClientId, GroupId, Members};
+use quorate::id::{ClientId, GroupId, Index, Members};
+use quorate::lease::Name;
 use quorate::quorum;
 use serde::{Deserialize, Serialize};
 
@@ -35,7 +36,32 @@ pub(crate) enum Signers<'a> {
     Only(&'a Config),
 }
 
+/// A client as the operator has listed it: its key unless it is locked out, and its holder.
+pub(crate) type Listed = (ClientId, Option<PublicKey>, Option<Name>);
+
+/// The clients that the operator had listed in a state of the council.
+pub(crate) struct Listings {
+    /// The generation and the position of that state. Both rise, also through a restore of one group.
+    pub(crate) as_of: (u32, Index),
+    pub(crate) clients: Vec<Listed>,
+}
+
 impl Proof {
+    /// Whether more of these members have signed it than may lie.
+    pub(super) fn is_signed_by(&self, members: &Config) -> bool {
+        let (group, (keys, liars)) = (GroupId::new(members.node.group.id), trusted_in(members));
+        Generation::from_bytes(&self.generation)
+            .is_some_and(|it| self.signed.is_signed_by(group_of(group, it.number()), &keys, liars))
+    }
+
+    pub(super) fn listings<S: Service<Command: Codec>>(&self) -> Option<Listings> {
+        let rules = self.signed.rules::<S>(Members::first(4))?;
+        let of_operator = rules.charter().clients().iter().filter(|it| it.1.is_from_operator);
+        let clients = of_operator.map(|(id, it)| (id, it.key.map(PublicKey::new), it.holder));
+        let as_of = (rules.charter().generation(), self.signed.stable.stable.checkpoint.index);
+        Some(Listings { as_of, clients: clients.collect() })
+    }
+
     /// The backup of a snapshot with this proof. The other arguments are those of [`Backup::from_state`].
     pub(super) fn with<S: Service>(
         &self,
@@ -57,19 +83,9 @@ fn split(backup: &Backup) -> Option<(&[u8], Proof)> {
     Some((snapshot, postcard::from_bytes(proof).ok()?))
 }
 
-/// The clients in a file that the operator had locked out, or had given another key, at the time of a [checked] backup.
-pub(crate) fn revoked_in<S: Service<Command: Codec>>(
-    backup: &Backup,
-    file: &Config,
-) -> Vec<ClientId> {
-    let Some(rules) = split(backup).and_then(|it| it.1.signed.rules::<S>(Members::first(4))) else {
-        return Vec::new();
-    };
-    let is_revoked = |(client, key): &(ClientId, PublicKey)| {
-        let listed = rules.charter().clients().get(*client);
-        listed.is_some_and(|it| it.is_from_operator && it.key != Some(*key.bytes()))
-    };
-    file.clients().filter(is_revoked).map(|it| it.0).collect()
+/// What the operator had listed at the time of a [checked] backup.
+pub(crate) fn listings_in<S: Service<Command: Codec>>(backup: &Backup) -> Option<Listings> {
+    split(backup)?.1.listings::<S>()
 }
 
 /// The backup without its proof, if correct members have certified it. Otherwise what it is, in words that follow its name.

@@ -55,6 +55,7 @@ mod reads;
 pub(crate) mod rules;
 pub(crate) mod seating;
 pub(crate) mod served;
+pub(crate) mod signed_log;
 
 pub use core::{GroupCore, GroupHolder};
 pub(crate) use council_clock::CouncilClock;

@@ -35,6 +35,7 @@ pub(super) fn open<S: Service, P: Platform>(
     }
     let (data, identity) = (&config.data, settings.identity.as_ref());
     let records = (settings.accept_copy, Outbox::Queue(Vec::new()));
+    let state = crate::service::rules::at_first(state);
     let opened =
         start::council::open_after(platform, config, None, records, settings.keys.clone(), state);
     let (member, store) = opened.map_err(StartError::Council)?;

@@ -15,6 +15,7 @@ use crate::group::hybrid::generation::Generation;
 use crate::group::hybrid::rules::Rules;
 use crate::group::hybrid::{Search, StartError, seating};
 use crate::service::Service;
+use crate::service::rules::at_first;
 use crate::signing::words::Names;
 use crate::storage::clock_file::{ClockWatch, HeldBack};
 use crate::storage::council::OpenError;
@@ -192,6 +193,9 @@ pub(crate) fn open_on<S: Service<Command: Codec>, P: Platform>(
     let rules = first
         .as_ref()
         .map_or_else(|| Ok(Rules::new(members, &limits)), |it| it.charter(members, &limits))?;
+    // With rules 1 the states of the council would lack the clients.
+    let has_clients = first.as_ref().is_some_and(|it| !it.clients.is_empty());
+    let rules = if has_clients { rules } else { at_first(rules) };
     let is_empty = replica.raft().log().last() == EntryId::ZERO;
     let held_back = held_back(platform, &config.council.data)?;
     let group = Group::new(replica.with_reserve()).map_err(StartError::Group)?;

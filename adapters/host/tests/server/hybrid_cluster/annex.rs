@@ -45,7 +45,7 @@ pub(super) fn set_client(world: &mut World, id: u8, key: Option<u8>) -> Result<u
 }
 
 /// The token that a new program of this client gets.
-fn token(world: &mut World, id: u8, number: u64) -> Option<u64> {
+pub(super) fn token(world: &mut World, id: u8, number: u64) -> Option<u64> {
     let plan = world.plan.clone().with(|it| it.client(EVE.into(), keys(EVE).public()));
     let config = config_of(plan, 1).into_hybrid_cluster();
     let mut client = Client::<Both>::new(&config, None, keys(id), world.millis()).unwrap();
@@ -70,7 +70,16 @@ pub(super) fn nodes_with(world: &World, number: u64) -> Vec<u8> {
 
 pub(super) fn backup(world: &mut World, id: u8, number: u64) -> Backup {
     world.operate(1, |it| certify(it, group(number))).unwrap();
-    let (end, mut download) = (world.connect(port(id)), Download::certified());
+    fetch(world, id, number, Download::certified()).unwrap()
+}
+
+pub(super) fn fetch(
+    world: &mut World,
+    id: u8,
+    number: u64,
+    mut download: Download,
+) -> Option<Backup> {
+    let end = world.connect(port(id));
     end.send(Kind::Hello, group(number), &Hello::Client);
     world.pass(2_000);
     end.arrived();
@@ -78,8 +87,8 @@ pub(super) fn backup(world: &mut World, id: u8, number: u64) -> Backup {
         end.put(&download.request(group(number)).unwrap());
         world.pass(50);
         let reply = end.take::<Reply<_, _>>(Kind::Reply, group(number));
-        if let Some(it) = download.hear(reply.body).unwrap() {
-            return it;
+        if let Some(it) = download.hear(reply.body).ok()? {
+            return Some(it);
         }
     }
 }
@@ -89,7 +98,7 @@ pub(super) fn restore_first(
     source: Source<'_>,
     stopped: &[NodeId],
 ) -> Result<Restored, Failure> {
-    world.operate(1, |it| restore(it, (group(1), stopped), source, both()))
+    world.operate(1, |it| restore(it, (group(1), stopped), (source, &mut |_| None), both))
 }
 
 #[test]
@@ -222,8 +231,8 @@ fn k8_a_recovered_group_starts_only_when_the_former_one_has_ended() {
         restore(
             &mut operator,
             (group(1), &stopped),
-            Source::Survivors(&mut |_| Some(saved.clone())),
-            both(),
+            (Source::Survivors(&mut |_| Some(saved.clone())), &mut |_| None),
+            both,
         )
     };
     assert!(catch_unwind(AssertUnwindSafe(recover)).is_err());

@@ -14,6 +14,7 @@ mod rules;
 mod seats;
 mod signatures;
 mod slow;
+mod survivors;
 
 use quorate_host::client::session::Failure;
 use quorate_host::server::Liar;

@@ -131,7 +131,7 @@ impl Deployment {
                 } else {
                     Source::Backup(&backups[0].1, None)
                 };
-                match restore(it, lost, source, state::empty()) {
+                match restore(it, lost, (source, &mut |_| None), state::empty) {
                     // An earlier attempt was killed after its last step.
                     Err(why) if recovers && why.to_string().contains("has a quorum") => Ok(()),
                     other => other.map(drop),

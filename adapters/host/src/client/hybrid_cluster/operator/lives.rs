@@ -1,15 +1,15 @@
 //! The steps with which the operator lets one group begin its next [life](crate::group::hybrid_cluster::annex).
 //!
 //! - **The state** must be certified. `restore` also reads the `0.backup` beside the file if other nodes have the group by now. `recover` takes
-//!   the newest certified state of a survivor, which may be no newer than the last backup. If there is none, it refuses.
+//!   the newest certified state of a survivor, and the entries after it that `f + 1` survivors [sign](crate::group::hybrid::signed_log).
 //! - **Former replicas** end before the new ones start. `--stopped` declares that the nodes which do not answer are stopped, and not only cut
 //!   off. A node that starts asks the others which groups were restored, and then runs no former replica. If too few answer within two seconds,
 //!   it runs all its replicas until they do. So do not start such nodes where they reach each other and not the rest, or with a program without rules 7.
 //! - **Leases.** The command names those in the state. Their holders may have renewed them since, and others may hold later ones. The group
 //!   knows neither, and may grant such a lease again. Its fencing tokens begin above those of all former lives, whatever the operator's wall clock shows.
 //!   Its time goes on from that of the state, so those leases last longer. No warning or metric blames a clock for that.
-//! - **Lost** are all later commands, and the changes of clients that were made with `--group`. The group signs under new numbers, so no former
-//!   message or request counts.
+//! - **Lost** are all later commands. The clients stay as the newest certified state of the council lists them. The group signs under new
+//!   numbers, so no former message or request counts.
 
 use super::super::plan::{Nodes, plan};
 use super::{ATTEMPT, Operator, Transport, is_ready, refused};
@@ -61,7 +61,7 @@ impl Lost {
             [nodes.minus(self.stopped), nodes.and(self.stopped)].map(|it| ids(&self.directory, it));
         refused(format!(
             "group {} has replicas on nodes that do not answer ({open}), and they may still grant leases; start these nodes, or make sure \
-             that they are stopped and give --stopped {all}",
+             that their disks never start again and give --stopped {all}",
             self.group
         ))
     }

@@ -6,7 +6,6 @@ use super::{Body, Driver, forward};
 use crate::group::raft_member::{Caller, encode_reply};
 use crate::service::Service;
 use crate::storage::backup::file::Backup;
-use crate::wire::diagnostics::CERTIFIED_BACKUP;
 use crate::wire::protocol::ReplyBody;
 use quorate::time::Now;
 
@@ -27,14 +26,14 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         }
     }
 
-    /// Sends a client the first part of a certified backup, and keeps the others for it.
-    pub(crate) fn give_certified(&mut self, to: u64, backup: Option<Backup>, io: &mut impl Io) {
+    /// Sends a client the first part of a certified backup or of a signed log, and keeps the others for it.
+    pub(crate) fn give_certified(&mut self, to: Caller, backup: Option<Backup>, io: &mut impl Io) {
         if backup.is_none() {
             let body = ReplyBody::Busy("has no certified state at present".to_owned());
-            return self.reply((to, CERTIFIED_BACKUP), body, io);
+            return self.reply(to, body, io);
         }
-        let part = self.backup.begin(to, || backup);
-        self.member(io).send_part((to, CERTIFIED_BACKUP), part);
+        let part = self.backup.begin(to.0, || backup);
+        self.member(io).send_part(to, part);
     }
 
     pub(super) fn reply(&self, (connection, number): Caller, mut body: Body<S>, io: &mut impl Io) {
