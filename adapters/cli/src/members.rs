@@ -1,11 +1,18 @@
 //! `quorate members`, `leave` and `transfer`: lists the members of a group, removes one, and makes one the leader.
 
 use crate::arguments::Group;
+use crate::council::change::PENDING;
 use crate::output::{Waiting, plain, show, show_json, table};
 use crate::verdict::{Failure, Verdict};
 use quorate::id::{GroupId, NodeId};
+use quorate_host::__private::pending_in;
+use quorate_host::wire::diagnostics::GENERATION;
 use quorate_host::wire::protocol::Member;
 use quorate_std::client::Failure as NoAnswer;
+use std::time::Duration;
+
+/// How long to wait for one node.
+const ONE: Duration = Duration::from_secs(1);
 
 /// Lists the members as the first node that answers knows them. Another node can be a little behind.
 pub(crate) fn show_members(group: &Group, json: bool) -> Verdict {
@@ -13,7 +20,21 @@ pub(crate) fn show_members(group: &Group, json: bool) -> Verdict {
     let found = group.asker().members(&group.nodes, GroupId::new(group.number), group.timeout);
     drop(waiting);
     let members = found?;
-    if json { members.iter().try_for_each(show_json) } else { list(&members) }
+    if json {
+        return members.iter().try_for_each(show_json);
+    }
+    list(&members)?;
+    // The members of a hybrid group have no incarnations.
+    let is_hybrid = members.iter().all(|it| it.life.is_none());
+    let pending = is_hybrid.then(|| pending(group)).flatten().unwrap_or_default();
+    pending.iter().try_for_each(|it| show(&format!("node {it} is pending: {PENDING}")))
+}
+
+/// The pending nodes, as the first node that answers knows them.
+fn pending(group: &Group) -> Option<Vec<NodeId>> {
+    let (asker, number) = (group.asker(), GroupId::new(group.number));
+    let ask = |address: &String| asker.answer(address, number, ONE, GENERATION).ok();
+    pending_in(&group.nodes.iter().find_map(ask)??)
 }
 
 fn list(members: &[Member]) -> Verdict {

@@ -108,11 +108,8 @@ impl Options {
         let (config, identity, Self { timeout, force, .. }) =
             (self.config.clone(), self.identity.clone(), self);
         if !is_cluster {
-            let wanted = |present: &[u64]| {
-                present.iter().copied().filter(|it| Some(*it) != old).chain(new).collect()
-            };
             return council::change::run(
-                (&wanted, *force),
+                (council::change::Goal::Exchange { old, new }, *force),
                 &config,
                 &Asker::new(identity).patient(self.timeout),
                 &key,

@@ -31,16 +31,25 @@ const ATTEMPT: Duration = Duration::from_secs(5);
 /// The rules with which a group lists its nodes.
 const LISTING: u8 = 4;
 
+/// What becomes of a pending node.
+pub(crate) const PENDING: &str = "it becomes a member once it runs with --join and with the listed key, and the members reach it; \
+    `quorate node remove` takes it off the list";
 const NO_OPERATOR: &str = "only the operator may change the members; add `operator`, the public key, to [consensus_group]";
 const TOO_MANY_NEW: &str = "these members cannot take over: there must be at least four, and a quorum of them must be members already; \
     add or replace one node at a time";
 
-/// Gives the next members from the present ones.
-type Wanted<'a> = &'a dyn Fn(&[u64]) -> Vec<u64>;
+/// What the operator has asked for.
+#[derive(Clone, Copy)]
+pub(crate) enum Goal<'a> {
+    /// These members, and no other node is pending.
+    Members(&'a [u64]),
+    /// The present members without one node, and with another.
+    Exchange { old: Option<u64>, new: Option<u64> },
+}
 
-/// Changes the members, and waits until the new ones take part.
+/// Changes the members, and waits until the new ones take part. A node that is only added, and does not run, may stay pending.
 pub(crate) fn run(
-    (wanted, force): (Wanted<'_>, bool),
+    (goal, force): (Goal<'_>, bool),
     path: &Path,
     asker: &Asker,
     key: &Path,
@@ -50,7 +59,13 @@ pub(crate) fn run(
     let _waiting = Waiting::show("waiting until the new members take part");
     let present = present(&file, asker, timeout);
     let members = present.as_ref().map(members_of).unwrap_or_default();
-    let mut ids = wanted(&Vec::from_iter(members.iter().copied()));
+    let mut ids = match goal {
+        Goal::Members(ids) => ids.to_vec(),
+        Goal::Exchange { old, new } => {
+            let others = members.iter().copied().filter(|it| ![old, new].contains(&Some(*it)));
+            others.chain(new).collect()
+        }
+    };
     ids.dedup();
     let (wanted, listed) = (BTreeSet::from_iter(ids.iter().copied()), file.node.member_ids());
     if let Some(id) = wanted.difference(&members).find(|it| !listed.contains(it)) {
@@ -59,8 +74,11 @@ pub(crate) fn run(
     }
     let present = present?;
     let (file, present) = (&file, &present);
-    Change { file, present, members, wanted, force, asker, key, began, timeout }.make()?;
-    show(&format!("the members are {}", names(&ids)))
+    let change = Change { goal, file, present, members, wanted, force, asker, key, began, timeout };
+    let pending = change.make()?;
+    ids.retain(|it| !pending.contains(it));
+    show(&format!("the members are {}", names(&ids)))?;
+    pending.iter().try_for_each(|it| show(&format!("node {it} is pending: {PENDING}")))
 }
 
 fn names<'a>(ids: impl IntoIterator<Item = &'a u64>) -> String {
@@ -79,6 +97,7 @@ fn places(all: impl IntoIterator<Item = u64>, is_meant: impl Fn(&u64) -> bool) -
 
 /// One run of the command.
 struct Change<'a> {
+    goal: Goal<'a>,
     file: &'a Config,
     /// The configuration and the members before the change.
     present: &'a Config,
@@ -97,6 +116,8 @@ struct Survey {
     running: BTreeSet<u64>,
     /// Whether the change goes by the files. `None` if too few members have answered.
     is_by_files: Option<bool>,
+    /// Whether a new node counts only once it runs.
+    keeps_pending: bool,
 }
 
 /// What a member has said.
@@ -105,10 +126,12 @@ struct Said {
     can_list: bool,
     /// Whether its file lacks a new node, so that it could not follow a change by the files.
     lacks: bool,
+    keeps_pending: bool,
 }
 
 impl Change<'_> {
-    fn make(&self) -> Verdict {
+    /// Returns the nodes that it has left pending.
+    fn make(&self) -> Result<Vec<u64>, Failure> {
         let (council, identity) = (&self.present.council, self.asker.identity());
         let (_, client) = client_of(council, self.key)?;
         Permit::check_commands(identity, council.group, client).map_err(Failure::Refused)?;
@@ -121,12 +144,42 @@ impl Change<'_> {
         }
         let survey = self.await_quorum()?;
         if survey.is_by_files == Some(true) {
-            return self.by_files();
+            let unknown = self.stranger().filter(|it| !self.file.node.member_ids().contains(it));
+            if let Some(id) = unknown {
+                return Err(Failure::Refused(format!(
+                    "node {id} is no member; `members` lists them"
+                )));
+            }
+            return self.by_files().map(|()| Vec::new());
         }
         // Until the first change the files say who the members are. After it, only the proof has all seats.
         let is_first = self.present.council.group == self.file.council.group;
         let mut known = KnownMembers::new(if is_first { self.present } else { self.file }.clone());
-        self.steps(&survey.running)?.into_iter().try_for_each(|it| self.take_step(it, &mut known))
+        let steps = self.steps(&survey)?;
+        for node in self.unwanted(&mut known) {
+            self.take_step((node, MemberChange::remove(NodeId::new(node))), &mut known)?;
+        }
+        let mut pending = Vec::new();
+        for step in steps {
+            pending.extend(self.take_step(step, &mut known)?);
+        }
+        Ok(pending)
+    }
+
+    /// The node that is to leave, if it is no member. It must be pending, or have been a member.
+    fn stranger(&self) -> Option<u64> {
+        let Goal::Exchange { old, .. } = self.goal else { return None };
+        old.filter(|it| !self.members.contains(it))
+    }
+
+    /// The nodes that are no members, and must not become any.
+    fn unwanted(&self, known: &mut KnownMembers) -> Vec<u64> {
+        if let Goal::Exchange { .. } = self.goal {
+            return Vec::from_iter(self.stranger());
+        }
+        ask_round(known, self.asker, &|_| false);
+        let pending = host::pending(known).into_iter().map(NodeId::number);
+        pending.filter(|it| !self.wanted.contains(it)).collect()
     }
 
     const fn group(&self) -> GroupId {
@@ -144,7 +197,8 @@ impl Change<'_> {
         let figures = self.ask(node, FIGURES)?.unwrap_or_default();
         let rules = figures.lines().find_map(|it| it.strip_prefix("rules ")?.parse().ok());
         let lacks = self.wanted.difference(&self.members).any(|it| host::file_lacks(&answer, *it));
-        Some(Said { can_list: rules >= Some(LISTING), lacks })
+        let keeps_pending = host::pending_in(&answer).is_some();
+        Some(Said { can_list: keeps_pending || rules >= Some(LISTING), lacks, keeps_pending })
     }
 
     /// Asks all nodes that the change concerns. It believes what more members say than may lie.
@@ -162,11 +216,15 @@ impl Change<'_> {
         };
         // A change by the files does not check that a new node would believe it.
         let new = self.wanted.difference(&self.members).copied();
-        let waits =
-            |it: &u64| is_by_files != Some(true) && self.ask(*it, WAITING).flatten().is_some();
+        let keeps_pending = is_believed(|it| it.keeps_pending);
+        let waits = |it: &u64| {
+            keeps_pending
+                || (is_by_files != Some(true) && self.ask(*it, WAITING).flatten().is_some())
+        };
         Survey {
             running: said.iter().map(|it| it.0).chain(new.filter(waits)).collect(),
             is_by_files,
+            keeps_pending,
         }
     }
 
@@ -192,23 +250,25 @@ impl Change<'_> {
         }
     }
 
-    /// The additions, and then the removals. Members that do not answer leave first, each with an addition if there is one.
-    fn steps(&self, running: &BTreeSet<u64>) -> Result<Vec<MemberChange>, Failure> {
+    /// The additions, and then the removals, each with its node. Members that do not answer leave first, each with an addition if there is
+    /// one. Where new nodes are pending, the others do so too.
+    fn steps(&self, survey: &Survey) -> Result<Vec<(u64, MemberChange)>, Failure> {
         let (up, lost): (Vec<u64>, Vec<u64>) =
-            self.members.difference(&self.wanted).partition(|it| running.contains(*it));
-        let (mut up, mut lost) =
-            (up.into_iter().map(NodeId::new), lost.into_iter().map(NodeId::new));
+            self.members.difference(&self.wanted).partition(|it| survey.running.contains(*it));
+        let (mut up, mut lost) = (up.into_iter(), lost.into_iter());
+        let removal = |id| (id, MemberChange::remove(NodeId::new(id)));
         let (mut steps, mut size) = (Vec::new(), self.members.len());
         for id in self.wanted.difference(&self.members) {
             if size >= Members::MOST {
-                steps.extend(lost.next().or_else(|| up.next()).map(MemberChange::remove));
+                steps.extend(lost.next().or_else(|| up.next()).map(removal));
                 size -= 1;
             }
-            let leaver = lost.next();
+            let leaver = lost.next().or_else(|| survey.keeps_pending.then(|| up.next())?);
             size += usize::from(leaver.is_none());
-            steps.push(host::replacing(MemberChange::add(self.new_member(*id)?), leaver));
+            let addition = MemberChange::add(self.new_member(*id)?);
+            steps.push((*id, host::replacing(addition, leaver.map(NodeId::new))));
         }
-        steps.extend(lost.chain(up).map(MemberChange::remove));
+        steps.extend(lost.chain(up).map(removal));
         Ok(steps)
     }
 
@@ -230,14 +290,24 @@ impl Change<'_> {
         })
     }
 
-    fn take_step(&self, step: MemberChange, known: &mut KnownMembers) -> Verdict {
+    /// Returns the node, if it stays pending.
+    fn take_step(
+        &self,
+        (node, step): (u64, MemberChange),
+        known: &mut KnownMembers,
+    ) -> Result<Option<u64>, Failure> {
         let mut step = host::using_files(host::forced(step, self.force));
         loop {
             ask_round(known, self.asker, &|_| false);
             let next = step.next(known)?;
             let left = self.timeout.saturating_sub(self.began.elapsed());
             match next {
-                Step::Done => return Ok(()),
+                Step::Done => return Ok(host::is_pending(&step).then_some(node)),
+                _ if left.is_zero() && host::is_pending(&step) => {
+                    let line =
+                        format!("the members are unchanged, and node {node} is pending: {PENDING}");
+                    return Err(Failure::NoAnswer(line));
+                }
                 _ if left.is_zero() => return Err(step.too_late(known, self.timeout).into()),
                 Step::Wait => {}
                 Step::Ask(address, number) => {

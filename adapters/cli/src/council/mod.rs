@@ -132,7 +132,7 @@ pub(crate) fn run(command: Council) -> ExitCode {
             status::run(&config, &key, &Asker::new(identity).patient(timeout), timeout, json)
         }
         Council::Members { ids, force, config, key, identity, timeout } => change::run(
-            (&|_| ids.clone(), force),
+            (change::Goal::Members(&ids), force),
             &config,
             &Asker::new(identity).patient(timeout),
             &key,

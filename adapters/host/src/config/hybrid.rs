@@ -226,7 +226,15 @@ pub(super) fn read(
         depth: 8,
         window: WINDOW,
     };
-    if let Err(error) = council.check() {
+    // A successor may have the address of the member that it replaces.
+    let mut after = council.clone();
+    let own_first = node.members.iter().find(|it| it.id == node.node.id).map(|it| &it.address);
+    let is_at_own = |slot: u8| {
+        let id = ids.get(usize::from(slot));
+        node.members.iter().any(|it| Some(&it.id) == id && Some(&it.address) == own_first)
+    };
+    after.members.retain(|it| it.slot >= me || !is_at_own(it.slot));
+    if let Err(error) = after.check() {
         let table = file.member.first();
         return Err(table.map_or_else(
             || {

@@ -67,7 +67,11 @@ fn read_members(file: &File) -> Result<Vec<Member>, Wrong> {
             return Err(wrong(id, what));
         }
         let address_text = read_address(address)?;
-        if members.iter().any(|other| other.address == address_text) {
+        // Where nodes may lie, a successor has a new id, and its file lists the node that it replaces.
+        let own =
+            Some(*file.node.get_ref().id.get_ref()).filter(|_| table.get_ref().council.is_some());
+        let is_rival = |it: &Member| it.address == address_text && own != Some(it.id.max(number));
+        if members.iter().any(is_rival) {
             let what = format!("a second member is at {address_text}; give each its own address");
             return Err(wrong(address, what));
         }

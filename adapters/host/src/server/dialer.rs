@@ -34,8 +34,9 @@ pub(super) enum LinkId {
     Member(Slot),
     /// A node with many groups, or one that is only asked how its group stands.
     Node(NodeId),
-    /// The node that is asked whether the members have changed.
+    /// The node that is asked whether the members have changed, and the pending one that is asked for its key.
     Search,
+    Pending,
 }
 
 /// The other end of a link.

@@ -5,7 +5,7 @@ use super::roll::usable;
 use super::state_digest;
 use super::validity::is_valid;
 use super::wire::Signature;
-use quorate::id::GroupId;
+use quorate::id::{GroupId, NodeId};
 
 /// No statement of a council begins with these bytes.
 const DOMAIN: &[u8] = b"quorate node 1\0";
@@ -15,12 +15,17 @@ const DOMAIN: &[u8] = b"quorate node 1\0";
 pub(crate) enum Claim<'a> {
     /// Its replica has the log in these bytes.
     Log(GroupId, &'a [u8]),
+    /// It waits to be added under this id, and has been sent this challenge.
+    Runs(GroupId, NodeId, u64),
 }
 
 impl Claim<'_> {
     fn bytes(self) -> Vec<u8> {
         let (kind, group, content) = match self {
             Self::Log(group, log) => (0, group, state_digest(log).bytes().to_vec()),
+            Self::Runs(group, node, challenge) => {
+                (1, group, [node.number(), challenge].map(u64::to_le_bytes).concat())
+            }
         };
         [DOMAIN, &[kind], &group.number().to_le_bytes(), &content].concat()
     }

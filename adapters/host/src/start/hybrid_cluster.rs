@@ -1,7 +1,7 @@
 //! Opens the data folder of a node with many hybrid groups, and recovers each of its replicas from the records in the one log.
 
 use super::council::recover_from;
-use super::hybrid::book_with;
+use super::hybrid::{book_with, own_keys};
 use super::restored::{self, First};
 use crate::config::hybrid;
 use crate::config::hybrid_cluster::Config;
@@ -21,7 +21,7 @@ use crate::group::raft::driver::Driver;
 use crate::service::Service;
 use crate::service::rules::Policy;
 use crate::signing::words::Names;
-use crate::signing::{Keys, NotMine, Paths, Roots, state_digest};
+use crate::signing::{Keys, Paths, Roots, state_digest};
 use crate::sorted::SortedMap;
 use crate::storage::asides::Records;
 use crate::storage::clock_file::ClockWatch;
@@ -120,15 +120,7 @@ pub(crate) fn open<P: Platform>(
         return Err(StartError::Council(council_store::OpenError::Copied(node.data.clone())));
     }
     platform.check_signatures();
-    let keys = settings.keys.clone().map_or_else(|| platform.keys(&council.data.join("key")), Ok);
-    let keys = keys.map_err(|it| StartError::Council(council_store::OpenError::Keys(it)))?;
-    if !council
-        .members
-        .iter()
-        .any(|it| it.slot == council.me.number() && it.key.parse().ok() == Some(keys.public()))
-    {
-        return Err(StartError::Council(council_store::OpenError::NotMine(NotMine)));
-    }
+    let keys = own_keys(platform, &config.directory, settings)?;
     let is_new = !platform.has(&node.data.join("log")).map_err(unusable)?;
     let has_steady_clock = steady_file::open(platform, &council.data, is_new).map_err(unusable)?;
     let disk = platform.open(&node.data.join("log")).map_err(unusable)?;

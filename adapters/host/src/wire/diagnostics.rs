@@ -48,6 +48,9 @@ pub const UNUSED: u64 = u64::MAX - 1_003;
 /// The number of the request for the id and the key of a hybrid node that waits to be added, and whom it believes. No other node answers it.
 pub(crate) const WAITING: u64 = u64::MAX - 1_004;
 
+/// The numbers of the requests that such a node signs, to show that it runs with its key. A member chooses one at random.
+pub(crate) const CHALLENGES: std::ops::Range<u64> = 1 << 62..1 << 63;
+
 /// The number of the request for the groups that a cluster has removed. The answer has a word `FIRST-LAST` for each range.
 pub(crate) const REMOVED: u64 = u64::MAX - 1_005;
 

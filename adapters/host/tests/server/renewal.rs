@@ -4,6 +4,7 @@ mod faults;
 mod limits;
 mod newcomers;
 mod operator;
+mod pending;
 mod proofs;
 mod stops;
 
@@ -94,9 +95,13 @@ fn generation(world: &mut World, id: u8) -> Option<u32> {
     Some(Present::read(&ask(world, &format!(":700{id}"), GENERATION)?)?.generation)
 }
 
+/// The round of a client that does not read which nodes are pending, like version 0.1.2. So the nodes that it adds count at once, as they
+/// also do below rules 8.
 fn round(world: &mut World, known: &mut KnownMembers) {
     while let Some((address, number)) = known.question() {
-        known.hear::<State>(ask(world, &address, number), Duration::ZERO);
+        let answer = ask(world, &address, number);
+        let answer = answer.and_then(|it| Some(it.split(" pending=").next()?.to_owned()));
+        known.hear::<State>(answer, Duration::ZERO);
     }
 }
 

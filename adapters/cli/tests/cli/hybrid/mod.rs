@@ -4,6 +4,7 @@ mod clients;
 mod identities;
 mod leases;
 mod lost_disk;
+mod pending;
 mod reads;
 mod replacing;
 mod settings;

@@ -1,24 +1,28 @@
 //! The operator's request to add a member to a hybrid group, or to remove one.
 
+use super::listing::{is_full, key_at, seat, seats, slot_for, was_member};
 use super::new::Applicant;
 use super::{KnownMembers, NewMember};
 use crate::client::session::Failure;
+use crate::config;
 use crate::config::hybrid::Config;
-use crate::config::{self, council};
 use crate::group::council::{Answered, Asked};
 use crate::group::hybrid::seating::REUSING;
+use crate::group::hybrid::waiting::{Pending, Waiting};
 use crate::group::hybrid::{Decided, Epoch, Present};
 use crate::group::running::Prospect;
-use crate::signing::words::Names;
 use crate::signing::{LogHash, MOST_COMMAND, PublicKey};
 use crate::wire::diagnostics::{FIGURES, WAITING};
 use crate::wire::protocol::Member;
 use quorate::StateMachine as _;
-use quorate::group::{Answer, Charter, Decree, OPERATOR, Seat, Seats};
+use quorate::group::{Answer, Charter, Decree, OPERATOR, Seat};
 use quorate::id::{Members, NodeId, Slot};
 use quorate::quorum;
 use quorate::rules::RulesNumber;
 use std::time::Duration;
+
+/// After so many questions in a row without an answer, a new node counts as one that does not run yet.
+const UNANSWERED: u8 = 8;
 
 /// One change. The runtime calls [`next`](Self::next) after each round of its [`KnownMembers`].
 ///
@@ -39,6 +43,11 @@ pub struct MemberChange {
     sent_in: Option<u32>,
     /// What the new node has said since the last round.
     newcomer: Newcomer,
+    /// How many questions in a row it has not answered, and whether it has answered any.
+    unanswered: u8,
+    has_answered: bool,
+    /// What the last request was.
+    request: Request,
     /// Why the group would have no quorum after the change, if the last round has shown that.
     lack: Option<String>,
     /// The generation whose council has taken the request.
@@ -53,27 +62,18 @@ pub struct MemberChange {
 enum Newcomer {
     Unknown,
     Asked,
-    /// It waits to be added, with this id and key.
-    Waits(NodeId, PublicKey, Trust),
+    Silent,
+    Waits(Waiting),
 }
 
-/// Whom a new node believes.
-#[derive(Debug)]
-struct Trust {
-    /// The newest generation whose proof it has checked, or zero.
-    proved: u32,
-    /// The keys of the other members in its configuration.
-    keys: Vec<PublicKey>,
-}
-
-impl Trust {
-    /// Whether the node will believe the change that these members sign.
-    fn covers(&self, known: &KnownMembers, signers: &[Member]) -> bool {
-        let keys = signers.iter().filter_map(|it| key_at(known.config(), Slot::new(it.slot)));
-        let may_lie = quorum::liars(self.keys.len().saturating_add(1));
-        (self.proved > 0 && self.proved == known.generation())
-            || keys.filter(|it| self.keys.contains(it)).count() > may_lie
-    }
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Request {
+    /// It changes the members at once.
+    Change,
+    /// It makes the node pending.
+    Expect,
+    /// It takes a pending node off the list, and has done so if this is `true`.
+    Dismiss(bool),
 }
 
 /// What the runtime does before the next round.
@@ -90,11 +90,11 @@ pub enum Step {
     Done,
 }
 
-fn refused<T>(why: impl Into<String>) -> Result<T, Failure> {
+pub(super) fn refused<T>(why: impl Into<String>) -> Result<T, Failure> {
     Err(Failure::Refused(why.into()))
 }
 
-fn taken<T>(node: NodeId) -> Result<T, Failure> {
+pub(super) fn taken<T>(node: NodeId) -> Result<T, Failure> {
     refused(format!(
         "the group has had a node with an id as high as {node}, or lists other ids than this program; a new node needs an id above all \
          that were ever members"
@@ -111,13 +111,14 @@ impl MemberChange {
         })
     }
 
-    /// Adds a node. It is complete when a correct member has the new generation.
+    /// Adds a node. It is complete when a correct member has the new generation. From rules 8 on it is also complete if the node does not
+    /// run, and is [pending](Self::is_pending).
     #[must_use]
     pub fn add(new: NewMember) -> Self {
         Self { new: Some(new.clone()), ..Self::remove(new.node()) }
     }
 
-    /// Removes a member. It is complete when the group no longer needs that node.
+    /// Removes a member or a pending node. It is complete when the group no longer needs that node.
     #[must_use]
     pub const fn remove(node: NodeId) -> Self {
         Self {
@@ -129,11 +130,19 @@ impl MemberChange {
             needs: None,
             sent_in: None,
             newcomer: Newcomer::Unknown,
+            unanswered: 0,
+            has_answered: false,
+            request: Request::Change,
             lack: None,
             noted_in: None,
             is_forced: false,
             may_use_files: false,
         }
+    }
+
+    /// Whether the group has taken the new node as pending, and has not admitted it.
+    pub(crate) fn is_pending(&self) -> bool {
+        self.request == Request::Expect && self.noted_in.is_some()
     }
 
     /// What to do next.
@@ -150,76 +159,201 @@ impl MemberChange {
                  were removed in it"
             ));
         }
-        if !known.is_confirmed() || self.noted_in == Some(known.generation()) {
+        if self.request == Request::Dismiss(true) {
+            return Ok(Step::Done);
+        } else if !known.is_confirmed() {
             return Ok(Step::Wait);
+        } else if self.noted_in == Some(known.generation()) {
+            return self.await_admission(&newcomer);
         }
-        let (all, node) = (known.members(None), self.node);
-        let present: Members = all.iter().map(|it| Slot::new(it.slot)).collect();
-        let slot = all.iter().find(|it| it.node == node.number()).map(|it| Slot::new(it.slot));
-        let mut config = known.config().clone();
-        let members = match (self.new.as_ref().map(|it| &it.0), slot) {
-            (Some(Applicant::Raft(..)), _) => {
-                return refused(
-                    "the group tolerates lying members, and the new node only crashes; give it `tolerates = \"byzantine\"` and a key",
-                );
-            }
-            (Some(Applicant::Hybrid { address, council, key, .. }), Some(slot))
-                if key_at(&config, slot) == Some(*key) =>
+        self.noted_in = None;
+        let member = known.members(None).into_iter().find(|it| it.node == self.node.number());
+        match (self.new.clone().map(|it| it.0), member) {
+            (Some(Applicant::Raft(..)), _) => refused(
+                "the group tolerates lying members, and the new node only crashes; give it `tolerates = \"byzantine\"` and a key",
+            ),
+            (Some(Applicant::Hybrid { address, council, key, .. }), Some(member))
+                if key_at(known.config(), Slot::new(member.slot)) == Some(key) =>
             {
-                let own = all.iter().find(|it| it.node == node.number());
-                let has = [own.map(|it| it.address.as_str()), config.council.address(slot)];
-                let has = has.map(Option::unwrap_or_default);
-                let asked = [address, council].map(|it| config::address(it).unwrap_or_default());
-                if self.sent_in.is_none() && asked != has {
-                    return refused(format!(
-                        "node {node} is a member at {}, and keeps these addresses; remove it, and add a node with a new id",
-                        has.join(" and ")
-                    ));
-                }
-                // Another request may have added the node, and left the one that it replaces.
-                let stays =
-                    self.replaces.filter(|old| all.iter().any(|it| it.node == old.number()));
-                let Some(old) = stays else { return Ok(Step::Done) };
-                let Self { is_forced, may_use_files, .. } = *self;
-                *self = Self { is_forced, may_use_files, ..Self::remove(old) };
-                return self.next(known);
+                self.after_addition(known, &member, [&address, &council])
             }
             (Some(Applicant::Hybrid { address, council, key, .. }), _) => {
-                let staying = all.iter().filter(|it| Some(NodeId::new(it.node)) != self.replaces);
-                let staying: Members = staying.map(|it| Slot::new(it.slot)).collect();
-                staying.with(list(&mut config, present, node, [address, council], key)?)
+                self.addition(known, &newcomer, [&address, &council], &key)
             }
-            (None, None) if self.sent_in.is_some() || was_member(&config, node) => {
-                return Ok(if known.is_settled() { Step::Done } else { Step::Wait });
-            }
-            (None, None) => {
-                return refused(format!("node {node} is no member; `members` lists them"));
-            }
-            (None, Some(_)) if quorum::liars(all.len().saturating_sub(1)) == 0 => {
-                return refused(format!(
-                    "a group that tolerates lying members has at least four; add another node before you remove node {node}"
-                ));
-            }
-            (None, Some(slot)) => present.without(slot),
+            (None, member) => self.removal(known, member.map(|it| Slot::new(it.slot))),
+        }
+    }
+
+    /// The council has taken the request. A node that runs is about to be admitted, and a predecessor leaves only then.
+    fn await_admission(&mut self, newcomer: &Newcomer) -> Result<Step, Failure> {
+        if !self.is_pending() || self.has_answered || self.replaces.is_some() {
+            return Ok(Step::Wait);
+        } else if self.unanswered >= UNANSWERED && !matches!(newcomer, Newcomer::Waits(_)) {
+            return Ok(Step::Done);
+        }
+        self.ask_newcomer()
+    }
+
+    fn ask_newcomer(&mut self) -> Result<Step, Failure> {
+        let Some(NewMember(Applicant::Hybrid { address, .. })) = &self.new else {
+            return Ok(Step::Wait);
         };
-        let decree = if self.goes_by_files(known, &config, (present, members)) {
-            Decree::<u8>::Change { members }
+        let address = config::address(address).map_err(Failure::Refused)?;
+        self.newcomer = Newcomer::Asked;
+        Ok(Step::Ask(address, WAITING))
+    }
+
+    /// The new node is a member.
+    fn after_addition(
+        &mut self,
+        known: &KnownMembers,
+        member: &Member,
+        addresses: [&String; 2],
+    ) -> Result<Step, Failure> {
+        let council = known.config().council.address(Slot::new(member.slot));
+        let has = [member.address.as_str(), council.unwrap_or_default()];
+        if self.sent_in.is_none()
+            && addresses.map(|it| config::address(it).unwrap_or_default()) != has
+        {
+            return refused(format!(
+                "node {} is a member at {}, and keeps these addresses; remove it, and add a node with a new id",
+                self.node,
+                has.join(" and ")
+            ));
+        }
+        // Another request may have added the node, and left the one that it replaces.
+        let stays = self.predecessor(known).map(|it| it.0);
+        let Some(old) = stays else { return Ok(Step::Done) };
+        let Self { is_forced, may_use_files, .. } = *self;
+        *self = Self { is_forced, may_use_files, ..Self::remove(old) };
+        self.next(known)
+    }
+
+    /// The node that the new one replaces, while it is a member.
+    fn predecessor(&self, known: &KnownMembers) -> Option<(NodeId, Slot)> {
+        let old = self.replaces?;
+        let member = known.members(None).into_iter().find(|it| it.node == old.number())?;
+        Some((old, Slot::new(member.slot)))
+    }
+
+    fn addition(
+        &mut self,
+        known: &KnownMembers,
+        newcomer: &Newcomer,
+        addresses: [&String; 2],
+        key: &PublicKey,
+    ) -> Result<Step, Failure> {
+        let (config, node, present) = (known.config(), self.node, known.slots());
+        let (replaces, left) = self.predecessor(known).unzip();
+        let staying = present.minus(left.into_iter().collect());
+        let [address, council] = addresses.map(|it| config::address(it).map_err(Failure::Refused));
+        let new = seat(node, *key.bytes(), [&address?, &council?])?;
+        let pending = known.pending();
+        if pending.as_ref().is_some_and(|it| it.contains(&Pending::new(&new, replaces))) {
+            (self.request, self.noted_in) = (Request::Expect, Some(known.generation()));
+            return Ok(Step::Wait);
+        }
+        let slot = slot_for(config, (present, staying), node, addresses, key)?;
+        let members = staying.with(slot);
+        let by_files = self.goes_by_files(known, (present, members), Some((slot, key)));
+        // The files would let the node count at once, so it must run.
+        let is_absent = self.unanswered >= UNANSWERED;
+        let expects = pending.is_some() && (!by_files || is_absent);
+        let decree = if expects {
+            let founders = if config.is_seated { 0 } else { slot.position() };
+            let seats = seats(config, (present, founders), Some((slot, new.clone())))?;
+            Decree::Expect { seats, replaces }
+        } else if by_files {
+            Decree::Change { members }
         } else {
-            let seats = seats(&config, present.and(members))?;
+            let count = present.with(slot).iter().last().map_or(0, |it| it.position() + 1);
+            let seats = seats(config, (present, count), Some((slot, new.clone())))?;
             Decree::Seat { generation: known.generation(), members, seats }
         };
-        let is_reusing = self.new.is_some() && is_full(known.config(), node);
-        let needs =
-            if is_reusing { REUSING } else { Charter::<_, LogHash>::rules_needed_by(&decree) };
-        self.needs = Some(needs).filter(|it| self.rules < Some(it.number()));
-        if self.needs.is_some() {
-            self.questions = self.questions.wrapping_add(1);
-            let asked = self.questions.checked_rem(all.len()).and_then(|it| all.get(it));
-            return Ok(asked.map_or(Step::Wait, |it| Step::Ask(it.address.clone(), FIGURES)));
-        }
-        if let Some(step) = self.await_quorum(known, &newcomer, (present, members))? {
+        let is_reusing = !expects && is_full(config, node);
+        if let Some(step) = self.await_rules(known, &decree, is_reusing) {
             return Ok(step);
         }
+        match newcomer {
+            Newcomer::Waits(said) => {
+                if let Some(step) = self.check_newcomer(known, said, &new, (members, expects))? {
+                    return Ok(step);
+                }
+            }
+            Newcomer::Silent if expects => {}
+            _ if pending.is_some() => {
+                self.has_quorum(known, members, None);
+                return self.ask_newcomer();
+            }
+            _ if !self.has_quorum(known, members, Some(&new)) => return self.ask_newcomer(),
+            _ => return self.send(known, decree),
+        }
+        if self.has_quorum(known, members, None) {
+            self.send(known, decree)
+        } else {
+            Ok(Step::Wait)
+        }
+    }
+
+    fn removal(&mut self, known: &KnownMembers, slot: Option<Slot>) -> Result<Step, Failure> {
+        let (config, node, present) = (known.config(), self.node, known.slots());
+        let Some(slot) = slot else {
+            // A group that has changed by its files does not say who has left it.
+            let is_in_files = !config.is_seated
+                && known.generation() > 0
+                && config.ids().contains(&node.number());
+            return if known.pending().is_some_and(|all| all.iter().any(|it| it.node == node)) {
+                self.send(known, Decree::Dismiss { node })
+            } else if self.sent_in.is_some() || was_member(config, node) || is_in_files {
+                Ok(if known.is_settled() { Step::Done } else { Step::Wait })
+            } else {
+                refused(format!("node {node} is no member; `members` lists them"))
+            };
+        };
+        let members = present.without(slot);
+        if quorum::liars(members.len()) == 0 {
+            return refused(format!(
+                "a group that tolerates lying members has at least four; add another node before you remove node {node}"
+            ));
+        }
+        let decree = if self.goes_by_files(known, (present, members), None) {
+            Decree::Change { members }
+        } else {
+            let count = present.iter().last().map_or(0, |it| it.position() + 1);
+            let seats = seats(config, (present, count), None)?;
+            Decree::Seat { generation: known.generation(), members, seats }
+        };
+        match self.await_rules(known, &decree, false) {
+            Some(step) => Ok(step),
+            None if self.has_quorum(known, members, None) => self.send(known, decree),
+            None => Ok(Step::Wait),
+        }
+    }
+
+    /// The next question, until a member has said that the group has the rules for this decree.
+    fn await_rules(
+        &mut self,
+        known: &KnownMembers,
+        decree: &Decree<u8>,
+        is_reusing: bool,
+    ) -> Option<Step> {
+        let needs =
+            if is_reusing { REUSING } else { Charter::<_, LogHash>::rules_needed_by(decree) };
+        let is_known = known.pending().is_some() || self.rules >= Some(needs.number());
+        self.needs = (!is_known).then_some(needs);
+        self.needs?;
+        self.questions = self.questions.wrapping_add(1);
+        let all = known.members(None);
+        let asked = self.questions.checked_rem(all.len()).and_then(|it| all.get(it));
+        Some(asked.map_or(Step::Wait, |it| Step::Ask(it.address.clone(), FIGURES)))
+    }
+
+    fn send(&mut self, known: &KnownMembers, decree: Decree<u8>) -> Result<Step, Failure> {
+        self.request = match decree {
+            Decree::Expect { .. } => Request::Expect,
+            Decree::Dismiss { .. } => Request::Dismiss(false),
+            _ => Request::Change,
+        };
         let asked = Asked::<_, ()>::Command(decree).to_bytes();
         let Some(asked) = asked.filter(|it| it.len() <= MOST_COMMAND) else {
             return refused(
@@ -237,17 +371,16 @@ impl MemberChange {
     fn goes_by_files(
         &self,
         known: &KnownMembers,
-        config: &Config,
         (present, next): (Members, Members),
+        new: Option<(Slot, &PublicKey)>,
     ) -> bool {
         if !self.may_use_files || known.config().is_seated {
             return false;
         }
-        let Some(slot) = next.minus(present).iter().next() else { return known.generation() > 0 };
-        let Some(key) = key_at(config, slot) else { return false };
+        let Some((slot, key)) = new else { return known.generation() > 0 };
         let has_it = |member: &Member| {
             let answer = known.confirmation_of(member);
-            answer.map_or(Some(false), |it| Present::has_in(it, slot, self.node.number(), &key))
+            answer.map_or(Some(false), |it| Present::has_in(it, slot, self.node.number(), key))
         };
         let staying =
             known.members(None).into_iter().filter(|it| next.contains(Slot::new(it.slot)));
@@ -255,80 +388,73 @@ impl MemberChange {
         !said.contains(&false) && said.len() > quorum::liars(present.len())
     }
 
-    /// What to do first, unless a quorum of the next members is known to run. Without one the group would stop, and could decide no
-    /// further change.
-    fn await_quorum(
+    /// Checks that the node which waits is the new one. Returns what to do first, if it would not believe that it was added, and the group
+    /// would need it or never admit it.
+    fn check_newcomer(
         &mut self,
         known: &KnownMembers,
-        newcomer: &Newcomer,
-        (present, next): (Members, Members),
+        said: &Waiting,
+        new: &Seat,
+        (next, expects): (Members, bool),
     ) -> Result<Option<Step>, Failure> {
-        let (node, mut stay) = (self.node, known.members(None));
-        stay.retain(|it| next.contains(Slot::new(it.slot)));
-        let may_fail = quorum::liars(next.len());
-        let (running, silent): (Vec<_>, Vec<_>) =
-            stay.into_iter().partition(|it| known.has_confirmed(it));
-        let mut silent = Vec::from_iter(silent.into_iter().map(|it| it.address));
-        let mut step = Step::Wait;
-        if let Some(NewMember(Applicant::Hybrid { address, key, .. })) = &self.new {
-            let address = config::address(address).map_err(Failure::Refused)?;
-            match newcomer {
-                Newcomer::Waits(id, has, trust) if (*id, has) == (node, key) => {
-                    if silent.len() == may_fail && !trust.covers(known, &running) {
-                        let why = format!(
-                            "the group would need node {node} at once, and that node trusts too few of the members that run; give \
-                             its configuration the keys of the present members"
-                        );
-                        if known.generation() == 0 {
-                            return refused(why);
-                        }
-                        // It may still be checking the proofs of the earlier changes.
-                        (self.newcomer, self.lack) = (Newcomer::Asked, Some(why));
-                        return Ok(Some(Step::Ask(address, WAITING)));
-                    }
-                }
-                Newcomer::Waits(id, has, _) => {
-                    return refused(format!(
-                        "node {id} with the key {has} waits at {address}, and not node {node} with the key {key}; add what \
-                         `NewMember::of` returns for its configuration, or give its file to the program"
-                    ));
-                }
-                Newcomer::Unknown | Newcomer::Asked => {
-                    silent.push(address.clone());
-                    step = Step::Ask(address, WAITING);
-                }
-            }
+        let (node, key, [address, _]) = (new.node, PublicKey::new(new.key), new.addresses());
+        if (said.node, said.key) != (node, key) {
+            return refused(format!(
+                "node {} with the key {} waits at {address}, and not node {node} with the key {key}; add what `NewMember::of` returns \
+                 for its configuration, or give its file to the program",
+                said.node, said.key
+            ));
         }
-        let waiting =
-            if matches!(step, Step::Ask(..)) { Members::NONE } else { next.minus(present) };
-        let running = waiting.and(running.iter().map(|it| Slot::new(it.slot)).collect());
-        if self.is_forced || Prospect::among_liars(next, running).has_quorum() {
+        let (running, silent) = staying(known, next);
+        let keys = Vec::from_iter(
+            running.iter().filter_map(|it| key_at(known.config(), Slot::new(it.slot))),
+        );
+        let is_needed = silent.len() == quorum::liars(next.len());
+        if !(is_needed || expects) || said.believes(known.generation(), &keys) {
             return Ok(None);
         }
-        if matches!(step, Step::Ask(..)) {
-            self.newcomer = Newcomer::Asked;
+        let why = format!(
+            "node {node} trusts too few of the members that run, so it would not believe that it was added; give its configuration the \
+             keys of the present members"
+        );
+        if known.generation() == 0 {
+            return refused(why);
         }
+        // It may still be checking the proofs of the earlier changes.
+        self.lack = Some(why);
+        self.ask_newcomer().map(Some)
+    }
+
+    /// Whether a quorum of the next members is known to run, without the new node if that is `absent`. Otherwise the group would stop, and
+    /// could decide no further change.
+    fn has_quorum(&mut self, known: &KnownMembers, next: Members, absent: Option<&Seat>) -> bool {
+        let (running, silent) = staying(known, next);
+        let new = if absent.is_some() { Members::NONE } else { next.minus(known.slots()) };
+        let running = new.and(running.iter().map(|it| Slot::new(it.slot)).collect());
+        if self.is_forced || Prospect::among_liars(next, running).has_quorum() {
+            return true;
+        }
+        let silent =
+            silent.iter().map(|it| it.address.as_str()).chain(absent.map(|it| it.addresses()[0]));
         let (with, advice) = match self.new {
             Some(_) => ("with", "start those first, and a new node with `Node::join` or --join"),
             None => ("without", "start or remove those first"),
         };
         self.lack = Some(format!(
-            "{with} node {node} the group would have no quorum, because the nodes at {} do not answer; {advice}",
-            silent.join(", ")
+            "{with} node {} the group would have no quorum, because the nodes at {} do not answer; {advice}",
+            self.node,
+            Vec::from_iter(silent).join(", ")
         ));
-        Ok(Some(step))
+        false
     }
 
     /// Takes the answer to [`Step::Ask`].
     pub fn hear_figures(&mut self, answer: Option<&str>) {
         if matches!(self.newcomer, Newcomer::Asked) {
-            let waits = answer.map(|it| it.split(' ')).and_then(|mut words| {
-                let (proved, id) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
-                let mut keys = words.take(Members::MOST).map_while(|it| it.parse().ok());
-                let key = keys.next()?;
-                Some(Newcomer::Waits(NodeId::new(id), key, Trust { proved, keys: keys.collect() }))
-            });
-            self.newcomer = waits.unwrap_or(Newcomer::Unknown);
+            let said = answer.and_then(Waiting::read);
+            self.unanswered = if said.is_some() { 0 } else { self.unanswered.saturating_add(1) };
+            self.has_answered |= said.is_some();
+            self.newcomer = said.map_or(Newcomer::Silent, Newcomer::Waits);
             return;
         }
         let said =
@@ -350,13 +476,22 @@ impl MemberChange {
     }
 
     pub(super) fn take(&mut self, generation: u32, answer: Answer) -> Result<(), Failure> {
-        match answer {
-            Answer::Noted => self.noted_in = Some(generation),
-            Answer::Overtaken => {}
+        match (self.request, answer) {
+            (Request::Dismiss(_), Answer::Noted) => self.request = Request::Dismiss(true),
+            // The node is being admitted, and is then removed as a member.
+            (Request::Dismiss(_), Answer::Overtaken) | (_, Answer::Noted) => {
+                self.noted_in = Some(generation)
+            }
+            (Request::Dismiss(_), Answer::Taken) | (_, Answer::Overtaken) => {}
             // The group has begun to list its nodes.
-            Answer::Taken if std::mem::take(&mut self.may_use_files) => {}
-            Answer::Taken => return taken(self.node),
-            other => return refused(format!("the group refused the change: {other:?}")),
+            (Request::Change, Answer::Taken) if std::mem::take(&mut self.may_use_files) => {}
+            (_, Answer::Taken) => return taken(self.node),
+            (Request::Expect, Answer::Full) => {
+                return refused(
+                    "too many nodes are pending; start them, or remove them. `quorate status` names them",
+                );
+            }
+            (_, other) => return refused(format!("the group refused the change: {other:?}")),
         }
         Ok(())
     }
@@ -365,6 +500,7 @@ impl MemberChange {
     #[must_use]
     pub fn too_late(&self, known: &KnownMembers, within: Duration) -> Failure {
         match self.needs.zip(self.rules) {
+            _ if self.is_pending() => Failure::Unknown { within },
             // A request has no effect in a later generation, and only a change that has not happened can lack a quorum.
             _ if self.sent_in.is_some_and(|it| self.lack.is_none() || it == known.generation()) => {
                 Failure::Unknown { within }
@@ -378,95 +514,8 @@ impl MemberChange {
     }
 }
 
-/// A node that was removed keeps its id in a configuration, and has no address.
-fn was_member(config: &Config, node: NodeId) -> bool {
-    config.node.members.iter().any(|it| it.id == node.number() && it.address.is_empty())
-}
-
-/// Whether every seat has had an owner before this node.
-fn is_full(config: &Config, node: NodeId) -> bool {
-    config.ids().get(..Members::MOST).is_some_and(|ids| ids.iter().all(|it| *it < node.number()))
-}
-
-fn key_at(config: &Config, slot: Slot) -> Option<PublicKey> {
-    config.council.members.iter().find(|it| it.slot == slot.number())?.key.parse().ok()
-}
-
-/// Puts a new node into a configuration, and returns its slot. A member that could not start with it would stop the group.
-fn list(
-    config: &mut Config,
-    present: Members,
-    node: NodeId,
-    addresses: [&String; 2],
-    key: &PublicKey,
-) -> Result<Slot, Failure> {
-    let (id, ids) = (node.number(), config.ids());
-    let highest = present.iter().filter_map(|it| ids.get(it.position())).max();
-    if let Some(highest) = highest.filter(|it| **it >= id) {
-        return refused(format!(
-            "node {highest} is a member, so a new one needs a higher id than that; {id} is not"
-        ));
-    }
-    let [address, council] = addresses.map(|it| config::address(it).map_err(Failure::Refused));
-    let (address, council) = (address?, council?);
-    let slot = if is_full(config, node) {
-        // That of the oldest former member.
-        let free = Members::first(Members::MOST)
-            .minus(present)
-            .iter()
-            .min_by_key(|it| ids.get(it.position()));
-        let Some(slot) = free else {
-            return refused(format!(
-                "the group has {} members, which is the most; remove one first",
-                Members::MOST
-            ));
-        };
-        slot.number()
-    } else if !ids.is_sorted() || (ids.len() >= Members::MOST && was_member(config, node)) {
-        return taken(node);
-    } else {
-        ids.iter().filter(|it| **it < id).count() as u8
-    };
-    let by_slot = ids.iter().take(Members::MOST).filter(|it| **it < id);
-    let by_slot = by_slot
-        .filter_map(|id| config.node.members.iter().find(|it| it.id == *id))
-        .cloned()
-        .collect();
-    (config.node.members, config.is_seated) = (by_slot, true);
-    let is_member = |id| present.iter().any(|it| ids.get(it.position()) == Some(&id));
-    let nodes = config.node.members.iter().filter(|it| is_member(it.id)).map(|it| &it.address);
-    let mut used = nodes.chain(config.council.members.iter().map(|it| &it.address));
-    if address == council || used.any(|it| [&address, &council].contains(&it)) {
-        return refused(format!(
-            "node {id} needs two addresses that no member has; {address} and {council} are not"
-        ));
-    }
-    match config.node.members.get_mut(usize::from(slot)) {
-        Some(former) => *former = config::Member { id, address },
-        None => config.node.members.push(config::Member { id, address }),
-    }
-    config.council.members.push(council::Member { slot, address: council, key: key.to_string() });
-    // The node of this configuration may have been removed.
-    config.council.me = Slot::new(slot);
-    let names = Names(config.ids());
-    config.council.check().map_err(|it| Failure::Refused(names.in_line(&it.0)))?;
-    Ok(Slot::new(slot))
-}
-
-/// The nodes of a configuration, up to the last of these members.
-fn seats(config: &Config, members: Members) -> Result<Seats, Failure> {
-    let (mut seats, last) = (Seats::new(), members.iter().last().map_or(0, Slot::number));
-    for (slot, id) in (0..=last).map(Slot::new).zip(config.ids()) {
-        let node =
-            config.node.members.iter().find(|it| it.id == id).filter(|_| members.contains(slot));
-        let addresses = [node.map(|it| it.address.as_str()), config.council.address(slot)];
-        let key = key_at(config, slot).map_or([0; 32], |it| *it.bytes());
-        let seat = Seat::new(NodeId::new(id), key, addresses.map(Option::unwrap_or_default));
-        if seat.is_none_or(|it| seats.push(it).is_err()) {
-            return refused(format!(
-                "an address of node {id} is too long; a host name has at most 253 bytes"
-            ));
-        }
-    }
-    Ok(seats)
+/// Those of the present members that are among the `next` ones: first those that have answered in the last round, then the others.
+fn staying(known: &KnownMembers, next: Members) -> (Vec<Member>, Vec<Member>) {
+    let stay = known.members(None).into_iter().filter(|it| next.contains(Slot::new(it.slot)));
+    stay.partition(|it| known.has_confirmed(it))
 }

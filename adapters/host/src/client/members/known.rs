@@ -2,6 +2,7 @@
 
 use crate::client::session::{Failure, KnownGroup};
 use crate::config::hybrid::Config;
+use crate::group::hybrid::waiting::Pending;
 use crate::group::hybrid::{Present, Search, council_of};
 use crate::service::Service;
 use crate::sorted::SortedMap;
@@ -174,6 +175,11 @@ impl KnownMembers {
         all
     }
 
+    /// Their slots.
+    pub(super) fn slots(&self) -> Members {
+        self.members(None).iter().map(|it| Slot::new(it.slot)).collect()
+    }
+
     /// Whether this member has said in the last round that these are the members.
     pub(crate) fn has_confirmed(&self, member: &Member) -> bool {
         self.confirmation_of(member).is_some()
@@ -191,6 +197,21 @@ impl KnownMembers {
         let all = || self.said.values().filter_map(|it| it.other_ids.as_deref());
         let liars = quorum::liars(self.config().council.members.len());
         all().find(|ids| all().filter(|it| it == ids).count() > liars)
+    }
+
+    /// The nodes that a correct member has named as pending in the last round. `None` unless one has said that the group has rules 8.
+    pub(crate) fn pending(&self) -> Option<Vec<Pending>> {
+        let members = self.members(None);
+        let named = |it| self.confirmation_of(it).and_then(Pending::named_in);
+        let (lists, liars) =
+            (Vec::from_iter(members.iter().filter_map(named)), quorum::liars(members.len()));
+        let mut all = Vec::new();
+        for it in lists.iter().flatten() {
+            if !all.contains(it) && lists.iter().filter(|list| list.contains(it)).count() > liars {
+                all.push(*it);
+            }
+        }
+        (lists.len() > liars).then_some(all)
     }
 
     fn confirmations(&self) -> usize {

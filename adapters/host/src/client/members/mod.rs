@@ -15,7 +15,9 @@
 //!   checks the next change. So a member that was away catches up while one of the members that it knew still runs.
 //! - A member compares its proofs of earlier changes with those of the others, and takes those that it lacks.
 //! - `remove_member` refuses while so many of the other members are silent that they would have no quorum. Remove those first.
-//! - A new member counts for the quorum at once. So `add_member` refuses while the group would have no quorum of nodes that answer. If a
+//! - From rules 8 on, a new node is [pending](quorate::group::Charter::pending) until it has shown `f + 1` members that it runs with its
+//!   key. `add_member` waits for that if the node runs, and otherwise leaves it pending. `remove_member` also removes a pending node.
+//! - Below rules 8, a new member counts for the quorum at once. So `add_member` refuses while the group would have no quorum of nodes that answer. If a
 //!   member is down, start the new node with `Node::join` first. `add_member` also refuses if that node would not believe the members.
 //! - `add_member` and `remove_member` refuse if the handle's configuration has other ids than the members have.
 //! - A handle remembers the newest members. It goes on when all members in its configuration have left, if it has sent requests meanwhile.
@@ -27,6 +29,7 @@
 
 mod change;
 pub(crate) mod known;
+mod listing;
 mod new;
 pub(crate) mod program;
 

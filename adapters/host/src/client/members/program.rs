@@ -1,11 +1,12 @@
 //! What the `quorate` program needs to change the members of a hybrid group, and to follow the changes.
 
-use super::MemberChange;
+use super::{KnownMembers, MemberChange};
 use crate::client::session::Failure;
 use crate::config::council;
 use crate::config::hybrid::Config;
 use crate::group::council::Asked;
 use crate::group::hybrid::Present;
+use crate::group::hybrid::waiting::Pending;
 use quorate::group::Answer;
 use quorate::id::NodeId;
 use serde::de::DeserializeOwned;
@@ -72,4 +73,22 @@ pub fn asked_in<C: DeserializeOwned>(bytes: &[u8]) -> Option<Asked<C, ()>> {
 /// The same.
 pub fn hear(change: &mut MemberChange, generation: u32, answer: Answer) -> Result<(), Failure> {
     change.take(generation, answer)
+}
+
+/// Whether the group has taken the node of this addition as pending, and has not admitted it.
+#[must_use]
+pub fn is_pending(change: &MemberChange) -> bool {
+    change.is_pending()
+}
+
+/// The nodes that a correct member has named as pending in the last round.
+#[must_use]
+pub fn pending(known: &KnownMembers) -> Vec<NodeId> {
+    known.pending().into_iter().flatten().map(|it| it.node).collect()
+}
+
+/// The same by one member's answer about the generation. `None` if its group keeps no nodes pending.
+#[must_use]
+pub fn pending_in(answer: &str) -> Option<Vec<NodeId>> {
+    Some(Pending::named_in(answer)?.into_iter().map(|it| it.node).collect())
 }

@@ -1,6 +1,8 @@
 //! The machine that the driver of such a node steps: a group with its replica.
 
 use super::generation::{Answers, Generation};
+use super::seating::EXPECTING;
+use super::waiting::Pending;
 use crate::config::hybrid::Config;
 use crate::group::agreement::{self, Standing};
 use crate::group::degraded::Degradable;
@@ -16,7 +18,7 @@ use quorate::group::{
 use quorate::id::{EntryId, Index, Members, Slot, View};
 use quorate::replica::{self, Entry, Replica};
 use quorate::time::{Instant, Now, Span};
-use quorate::{Event, Machine, Outbox, Refused};
+use quorate::{Event, Machine, Outbox, Refused, StateMachine as _};
 
 /// What the group wants beside the outputs of its replica, with everything that they refer to.
 pub(super) enum GroupEffect<C> {
@@ -41,6 +43,8 @@ pub struct GroupCore<S: Service> {
     pub(super) configured_timeout: Span,
     effects: Vec<GroupEffect<S::Command>>,
     generation: Answers,
+    /// The nodes that are pending. `None` below rules 8.
+    pending: Option<Vec<Pending>>,
     /// The node at each slot.
     nodes: Vec<u64>,
     /// `None` until the member of the council has started.
@@ -104,6 +108,7 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
             group,
             effects: Vec::new(),
             generation,
+            pending: None,
             nodes,
             council: None,
             is_left_out: false,
@@ -181,6 +186,8 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
         charter: &Charter<S::Command, LogHash>,
         out: &mut impl Outbox<replica::Output>,
     ) {
+        let keeps_pending = charter.rules_number() >= Some(EXPECTING);
+        self.pending = keeps_pending.then(|| charter.pending().iter().map(Pending::of).collect());
         self.feed(now, Input::Charter(charter), out);
     }
 
@@ -279,14 +286,21 @@ impl<S: Service<Command: Codec>> Core<S> for GroupCore<S> {
 
     fn answer(&self, request: u64) -> Option<String> {
         if request == diagnostics::EPOCH {
-            return Some(self.epoch());
+            let pending = self.pending.iter().flatten();
+            let add = |line, it: &Pending| format!("{line}; node {} is pending", it.node);
+            return Some(pending.fold(self.epoch(), add));
         }
         if request == diagnostics::COUNCIL {
             return self.council.map(|it| it.line(|slot| self.node_at(slot)));
         }
         // A node that follows this answer is no longer connected to removed members. So it must find the entries of the
         // epoch here.
-        self.generation.answer(request).filter(|_| self.group.mode() != Mode::Behind)
+        let answer =
+            self.generation.answer(request).filter(|_| self.group.mode() != Mode::Behind)?;
+        Some(match self.pending.as_ref().filter(|_| request == diagnostics::GENERATION) {
+            Some(pending) => format!("{answer} {}", Pending::word(pending)),
+            None => answer,
+        })
     }
 
     fn figures(&self) -> Vec<(&'static str, u64)> {

@@ -56,6 +56,7 @@ pub(crate) mod rules;
 pub(crate) mod seating;
 pub(crate) mod served;
 pub(crate) mod signed_log;
+pub(crate) mod waiting;
 
 pub use core::{GroupCore, GroupHolder};
 pub(crate) use council_clock::CouncilClock;

@@ -14,6 +14,9 @@ use quorate::rules::RulesNumber;
 /// The rules with which a group that has used all its seats gives those of former members again.
 pub(crate) const REUSING: RulesNumber = RulesNumber::new(7).expect("this program knows them");
 
+/// The rules with which a new node is pending until it has shown its key.
+pub(crate) const EXPECTING: RulesNumber = RulesNumber::new(8).expect("this program knows them");
+
 /// The same configuration with these seats. A listed node that is not among `members` keeps only its id.
 fn with_seats(config: &Config, seats: &[Seat], members: Members) -> Config {
     let (ids, mut next) = (config.ids(), config.clone());

@@ -14,6 +14,7 @@ use super::disks::Disks;
 use super::handshake::signed::Signed;
 use super::handshake::signed_links::SignedLinks;
 use super::kind::Node;
+use super::kind::challenges::Challenges;
 use super::kind::council::CouncilLog;
 use super::kind::hybrid::{HybridNode, Inheritance};
 use super::kind::newcomer::Newcomer;
@@ -479,20 +480,16 @@ fn hybrid<S: Service<Command: Codec>, P: Platform>(
         Port::signed(config.council.group, identity, files),
     ];
     let mut io = Io { clock, commands, ..io(platform, now, identity, ports, disks) };
-    let port = Signed::new(
-        &config.council,
-        identity.cloned(),
-        member.verifier(),
-        [(); 4].map(|()| platform.random()),
-    );
+    let secret = [(); 4].map(|()| platform.random());
+    let port = Signed::new(&config.council, identity.cloned(), member.verifier(), secret);
     let links = SignedLinks::open(&mut io, &config.council, identity, member.signer());
     let log = CouncilLog {
         name: format!("node {}", config.node.node.id),
         members,
         logger: choices.logger,
     };
-    let search =
-        (config.clone(), Search::beginning_at(&config, Some(generation), platform.random()));
+    let search = Search::beginning_at(&config, Some(generation), platform.random());
+    let search = (config.clone(), search, Challenges::new(group, secret));
     let node = HybridNode::new(&io, served, (port, links, log), search, choices.hybrid_liar);
     server(
         Box::new(node),
@@ -525,6 +522,7 @@ fn newcomer<S: Service<Command: Codec>, P: Platform>(
         (&config.council.data, GroupId::new(config.node.group.id), settings.identity.as_ref());
     let failed = |it| StartError::Hybrid(hybrid::StartError::Node(unusable(it)));
     let disks = Disks::new(platform, data, data).map_err(failed)?;
+    let keys = start::hybrid::own_keys(platform, &config, &settings).map_err(StartError::Hybrid)?;
     let files = platform.connections();
     let ports = vec![
         Port::unsigned(Some(group), identity, files / 2),
@@ -545,7 +543,7 @@ fn newcomer<S: Service<Command: Codec>, P: Platform>(
         accepted: choices.accepted,
     };
     server(
-        Box::new(Newcomer::new(now.mono, config.clone(), search, left)),
+        Box::new(Newcomer::new(now.mono, (config.clone(), keys), search, left)),
         io(platform, now, identity, ports, disks),
         &[&config.node.node.listen, &config.council.listen],
         contact,

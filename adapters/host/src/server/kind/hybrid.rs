@@ -1,6 +1,7 @@
 //! A node of a group with Raft and PBFT. Clients of normal commands connect to its first port, as in a Raft group. Members and clients
 //! of critical commands connect to its second port, as in a council.
 
+use super::challenges::Challenges;
 use super::council::CouncilLog;
 use super::search::Searching;
 use super::{Event, Node, raft};
@@ -37,6 +38,7 @@ pub(in crate::server) struct HybridNode<S: Service<Command: Codec>> {
     links: SignedLinks,
     log: CouncilLog,
     searching: Searching,
+    challenges: Challenges,
     rewriter: Option<PacketRewriter<S::Command>>,
 }
 
@@ -45,7 +47,7 @@ impl<S: Service<Command: Codec>> HybridNode<S> {
         io: &Io,
         served: ServedMember<S>,
         (port, links, log): (Signed<Rules<S>>, SignedLinks, CouncilLog),
-        (config, search): (Config, Search),
+        (config, search, challenges): (Config, Search, Challenges),
         rewriter: Option<PacketRewriter<S::Command>>,
     ) -> Self {
         Self {
@@ -54,6 +56,7 @@ impl<S: Service<Command: Codec>> HybridNode<S> {
             links,
             log,
             searching: Searching::new(io.now.mono, config, search),
+            challenges,
             rewriter,
         }
     }
@@ -72,7 +75,11 @@ impl<S: Service<Command: Codec>> HybridNode<S> {
         searching.follow::<S>(io).into_iter().for_each(|it| served.find(io.now, it, true));
         searching.take_passed().into_iter().for_each(|it| served.find(io.now, *it, false));
         searching.take_copy().map_or(Ok(()), |it| served.repair(*it))?;
+        if let Some(proved) = self.challenges.take_proved() {
+            served.member.welcome(io.now, proved, &mut served.effects);
+        }
         let goes_on = served.turn(io.now)?;
+        self.challenges.follow(io, &served.member.awaited());
         if goes_on && let Some(line) = served.conclude(io.now)? {
             self.log.say(io, line);
         }
@@ -149,12 +156,14 @@ impl<S: Service<Command: Codec>> Node for HybridNode<S> {
         [self.served.member.deadline(), self.served.lifecycle.deadline(), self.searching.deadline()]
             .into_iter()
             .flatten()
+            .chain(self.challenges.deadline())
             .min()
     }
 
     fn greet(&mut self, io: &mut Io, attempt: Attempt, greeting: Greeting<'_>) -> Verdict {
         match attempt.link {
             LinkId::Search => self.searching.greet(io, attempt, greeting),
+            LinkId::Pending => self.challenges.greet(io, attempt, greeting),
             _ => self.links.greet(io, attempt, greeting),
         }
     }
@@ -162,6 +171,7 @@ impl<S: Service<Command: Codec>> Node for HybridNode<S> {
     fn miss(&mut self, io: &mut Io, link: LinkId, why: Miss) {
         match link {
             LinkId::Search => self.searching.miss(io),
+            LinkId::Pending => self.challenges.miss(io),
             _ => self.links.miss(io.now.mono, link, why),
         }
     }

@@ -1,5 +1,6 @@
 //! The kinds of node. Each joins a [member](crate::group) to its handshake and its writers.
 
+pub(super) mod challenges;
 pub(super) mod cluster;
 pub(super) mod council;
 pub(super) mod hybrid;

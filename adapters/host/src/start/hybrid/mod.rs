@@ -17,6 +17,7 @@ use crate::group::hybrid::{Search, StartError, seating};
 use crate::service::Service;
 use crate::service::rules::at_first;
 use crate::signing::words::Names;
+use crate::signing::{Keys, NotMine};
 use crate::storage::clock_file::{ClockWatch, HeldBack};
 use crate::storage::council::OpenError;
 use crate::storage::platform::{Os, Platform};
@@ -71,6 +72,22 @@ pub fn has_entered(config: &Config) -> Result<bool, StartError> {
 /// [`StartError`] if the disk fails.
 pub fn enter(config: &Config, generation: &Generation) -> Result<(), StartError> {
     save_generation(&Os, config, generation)
+}
+
+/// The keys of a node. Its own `[[member]]` must have the public one.
+pub(crate) fn own_keys(
+    platform: &impl Platform,
+    config: &Config,
+    settings: &Settings,
+) -> Result<Keys, StartError> {
+    let (council, given) = (&config.council, settings.keys.clone().or_else(|| config.keys.clone()));
+    let keys = given.map_or_else(|| platform.keys(&council.data.join("key")), Ok);
+    let keys = keys.map_err(|it| StartError::Council(OpenError::Keys(it)))?;
+    let own = council.members.iter().find(|it| it.slot == council.me.number());
+    if own.and_then(|it| it.key.parse().ok()) != Some(keys.public()) {
+        return Err(StartError::Council(OpenError::NotMine(NotMine)));
+    }
+    Ok(keys)
 }
 
 pub(crate) fn newest_generation(

@@ -106,23 +106,26 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
 
     /// Makes a node a member of the directory, and waits until it takes part. The node that it `replaces` leaves in the same step.
     fn admit(&mut self, node: NodeId, replaces: Option<NodeId>) -> Result<(), Failure> {
-        let listed =
-            self.client.config.directory.node.members.iter().find(|it| it.id == node.number());
-        let Some((address, port)) =
-            listed.and_then(|it| Some((&it.address, self.client.endpoint_at(&it.address)?)))
+        let file = &self.client.config.directory;
+        let listed = file.node.members.iter().find(|it| it.id == node.number());
+        // A predecessor may have the same address.
+        let slot = file.ids().iter().position(|it| *it == node.number());
+        let table = file.council.members.iter().find(|it| Some(usize::from(it.slot)) == slot);
+        let Some((address, (council, key))) = listed
+            .map(|it| &it.address)
+            .zip(table.and_then(|it| Some((&it.address, it.key.parse().ok()?))))
         else {
             return refused(format!(
                 "the file has no [[member]] with the id {node}; give the file of the new node"
             ));
         };
-        let new = NewMember::hybrid(node, address, &port.address, port.key);
+        let new = NewMember::hybrid(node, address, council, key);
         let (directory, nodes) = self.survey()?;
         if self.readdress((&directory, nodes.staying), node)? {
             return Ok(());
         }
         // The charter compares only the keys of present members, and the directory could not list this node.
-        if let Some(other) = directory.nodes.values().find(|it| it.key == port.key && it.id != node)
-        {
+        if let Some(other) = directory.nodes.values().find(|it| it.key == key && it.id != node) {
             return refused(format!(
                 "node {node} has the key of node {}; give it a new one, made by `quorate council key`",
                 other.id
@@ -143,7 +146,7 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
             {
                 return Ok(());
             } else if self.transport.now().mono >= until {
-                return self.late(&format!("node {node}"), "is added, but does not take part; start it with --join, and run the command again");
+                return self.late(&format!("node {node}"), "is added or pending, but does not take part; start it with --join, and run the command again");
             }
             self.pause(PAUSE);
         }

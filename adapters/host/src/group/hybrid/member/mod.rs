@@ -8,6 +8,7 @@ mod ending;
 mod gathering;
 mod held_back;
 mod input;
+mod newcomers;
 mod packet;
 mod steady;
 mod turns;

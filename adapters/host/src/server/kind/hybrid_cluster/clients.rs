@@ -7,6 +7,7 @@ use super::replica::Replica;
 use crate::config::hybrid_cluster::CLERK;
 use crate::group::cluster::directory::Command as AmongCrashes;
 use crate::group::council::Packet;
+use crate::group::hybrid::waiting::Waiting;
 use crate::group::hybrid_cluster::directory::{DIRECTORY, Query};
 use crate::group::hybrid_cluster::site::addresses;
 use crate::group::hybrid_cluster::wire::{FromNode, Standing, ToNode};
@@ -15,7 +16,7 @@ use crate::server::handshake::cluster::welcome_client;
 use crate::server::io::ConnectionId;
 use crate::signing::Speaker;
 use crate::tls::Role;
-use crate::wire::diagnostics::{CENSUS, FIGURES, IDENTITY, Question, WAITING};
+use crate::wire::diagnostics::{CENSUS, CHALLENGES, FIGURES, IDENTITY, Question, WAITING};
 use crate::wire::frame::{self, Kind};
 use crate::wire::introduction::FirstFrame;
 use crate::wire::protocol::{Ask, Reply, ReplyBody, Request, Welcome};
@@ -85,6 +86,10 @@ impl HybridClusterNode {
             _ if number == IDENTITY => Some(self.identity(group).ok_or(frame::Error::Closed)?),
             _ if number == CENSUS && role.is_some() => {
                 Some(ReplyBody::Busy(self.census(io.now.mono).to_string()))
+            }
+            DIRECTORY if CHALLENGES.contains(&number) => {
+                let proof = |it: Waiting| it.prove(&self.out.own.keys, DIRECTORY, number);
+                self.waiting().map(proof).map(ReplyBody::Busy)
             }
             DIRECTORY => self.before_directory(io, body),
             _ if role.is_none() || self.groups.get(group).is_none() || is_question(body) => None,
@@ -237,7 +242,9 @@ impl HybridClusterNode {
                 }
                 FromNode::Standing(self.standing(group))
             }
-            ToNode::Question(WAITING) => FromNode::Answer(WAITING, self.waiting()),
+            ToNode::Question(WAITING) => {
+                FromNode::Answer(WAITING, self.waiting().map(|it| it.to_string()))
+            }
             ToNode::Question(number) if io.connections.is_full(id) => {
                 FromNode::Answer(number, None)
             }

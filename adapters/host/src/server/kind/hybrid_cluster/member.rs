@@ -9,6 +9,7 @@ use crate::group::council::{self, Heard, wire::check_rest};
 use crate::group::degraded::Merges;
 use crate::group::hybrid::rules::is_critical;
 use crate::group::hybrid::served::{Action, ServedMember, Written};
+use crate::group::hybrid::waiting::Waiting;
 use crate::group::hybrid::{
     AllAccepted, Generation, GroupHolder as _, Packet, Rules, Search, StartError,
 };
@@ -173,6 +174,10 @@ pub(super) trait AnyMember: Send {
     fn holds_commands(&self) -> bool;
     /// Takes a newer generation that is proved. It `enters` that one, or only learns of it.
     fn find(&mut self, now: Now, generation: Generation, enters: bool);
+    /// The pending nodes that have not shown it their keys in this epoch.
+    fn awaited(&self) -> Vec<quorate::group::Seat>;
+    /// Takes one that has.
+    fn welcome(&mut self, now: Now, proved: (quorate::group::Seat, Waiting));
     /// As [`ServedMember::repair`].
     fn repair(&mut self, copy: Generation) -> Result<(), Stopped>;
     /// The answer to a [question](crate::group::hybrid_cluster::wire::ToNode::Question).
@@ -328,6 +333,14 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
     fn tick(&mut self) {
         self.is_swept = true;
         self.shrink();
+    }
+
+    fn awaited(&self) -> Vec<quorate::group::Seat> {
+        self.served.member.awaited()
+    }
+
+    fn welcome(&mut self, now: Now, proved: (quorate::group::Seat, Waiting)) {
+        self.served.member.welcome(now, proved, &mut self.served.effects);
     }
 
     fn hand_over(&mut self) {

@@ -23,13 +23,15 @@ mod spreading;
 pub(in crate::server) use member::RecipeFor;
 pub use outlet::Liar;
 
+use super::challenges::Challenges;
 use super::hybrid::COUNCIL;
-use super::newcomer::{self, name_of};
+use super::newcomer;
 use super::search::Searching;
 use super::{Event, Node};
 use crate::config::hybrid_cluster::Config;
 use crate::group::Stopped;
 use crate::group::hybrid::generation::Answers;
+use crate::group::hybrid::waiting::Waiting;
 use crate::group::hybrid::{Search, StartError};
 use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory};
 use crate::group::hybrid_cluster::wire::{Carried, items};
@@ -79,6 +81,7 @@ pub(in crate::server) struct HybridClusterNode {
     remind_at: Option<Instant>,
     /// Asks whether the members of the directory have changed.
     searching: Option<Searching>,
+    challenges: Challenges,
     /// While the node is no member: the newest generation that it believes, and when the log says again that it waits.
     newcomer: Option<(u32, Instant)>,
     /// The proof of that generation, for an operator whose file has no other node that still runs.
@@ -137,6 +140,7 @@ impl HybridClusterNode {
             newcomer: join.is_some().then_some((0, now.after(newcomer::TELLS))),
             searching: join
                 .map(|it| Searching::every(newcomer::BETWEEN, now, file.clone(), search(it))),
+            challenges: Challenges::new(DIRECTORY, secret),
             proof: None,
             roll_call: roll_call::RollCall::default(),
             spreading: spreading::Spreading::default(),
@@ -158,8 +162,19 @@ impl HybridClusterNode {
     }
 
     /// The answer under [`WAITING`](crate::wire::diagnostics::WAITING).
-    fn waiting(&self) -> Option<String> {
-        self.newcomer.map(|(proved, _)| format!("{proved} {}", name_of(&self.config.directory)))
+    fn waiting(&self) -> Option<Waiting> {
+        let mut waiting = Waiting::new(&self.config.directory, self.out.own.keys.public());
+        (waiting.proved, _) = self.newcomer?;
+        Some(waiting)
+    }
+
+    /// Lets the directory speak for a pending node that has shown its key.
+    fn welcome_pending(&mut self, io: &Io) {
+        if let Some(proved) = self.challenges.take_proved()
+            && let Some(member) = self.groups.get_mut(DIRECTORY).and_then(Replica::member_mut)
+        {
+            member.welcome(io.now, proved);
+        }
     }
 
     fn receive(
@@ -288,6 +303,7 @@ impl HybridClusterNode {
         self.follow_nodes(io);
         self.follow_rules();
         self.search(io)?;
+        self.welcome_pending(io);
         self.call_roll(io);
         self.port.forget(io);
         self.remind(io);
@@ -318,6 +334,8 @@ impl HybridClusterNode {
         self.admit_requests(io);
         self.groups.turn(io, &mut self.out, self.liveness.silent)?;
         self.sign_drafts(io);
+        let awaited = self.groups.member(DIRECTORY).map(member::AnyMember::awaited);
+        self.challenges.follow(io, &awaited.unwrap_or_default());
         if io.now.mono >= self.out.observer.look_at {
             self.observe(io);
         }
@@ -404,6 +422,7 @@ impl Node for HybridClusterNode {
     fn deadline(&self) -> Option<Instant> {
         let own = [self.liveness.deadline(), self.groups.deadline(self.out.journal.durable)];
         let times = own.into_iter().chain(self.searching.as_ref().and_then(Searching::deadline));
+        let times = times.chain(self.challenges.deadline());
         let times = times.chain(self.spreading.deadline().filter(|_| !self.must_stop));
         times.chain(self.has_news.then_some(Instant::ORIGIN)).min().map(|at| at.max(self.turn_at))
     }
@@ -411,6 +430,7 @@ impl Node for HybridClusterNode {
     fn greet(&mut self, io: &mut Io, attempt: Attempt, greeting: Greeting<'_>) -> Verdict {
         match (attempt.link, &mut self.searching) {
             (LinkId::Search, Some(searching)) => searching.greet(io, attempt, greeting),
+            (LinkId::Pending, _) => self.challenges.greet(io, attempt, greeting),
             _ => self.port.links.greet(io, attempt, greeting),
         }
     }
@@ -418,6 +438,7 @@ impl Node for HybridClusterNode {
     fn miss(&mut self, io: &mut Io, link: LinkId, why: Miss) {
         match (link, &mut self.searching) {
             (LinkId::Search, Some(searching)) => searching.miss(io),
+            (LinkId::Pending, _) => self.challenges.miss(io),
             _ => self.port.links.miss(io.now.mono, link, why),
         }
     }

@@ -1,0 +1,111 @@
+//! What a node says while it waits to be added, and what the members say of the nodes that are
+//! [pending](quorate::group::Charter::pending).
+
+use crate::config::hybrid::Config;
+use crate::signing::{Claim, Keys, PublicKey, Signature};
+use crate::text::{hex, unhex};
+use quorate::codec::{Codec, digest};
+use quorate::group::{Newcomer, PENDING, Seat};
+use quorate::id::{GroupId, Members, NodeId};
+use quorate::quorum;
+use std::fmt;
+
+/// How the word of the pending nodes begins. A member has it from rules 8 on.
+const WORD: &str = "pending=";
+
+/// The answer under [`WAITING`](crate::wire::diagnostics::WAITING).
+#[derive(Debug)]
+pub(crate) struct Waiting {
+    /// The newest generation whose proof the node has checked, or zero.
+    pub(crate) proved: u32,
+    pub(crate) node: NodeId,
+    pub(crate) key: PublicKey,
+    /// The keys of the other members in its configuration.
+    trusted: Vec<PublicKey>,
+}
+
+impl Waiting {
+    /// That of the node with this configuration and key.
+    pub(crate) fn new(config: &Config, key: PublicKey) -> Self {
+        let keys = config.council.members.iter().filter_map(|it| it.key.parse().ok());
+        let trusted = keys.filter(|it| *it != key).collect();
+        Self { proved: 0, node: NodeId::new(config.node.node.id), key, trusted }
+    }
+
+    pub(crate) fn read(answer: &str) -> Option<Self> {
+        let mut words = answer.split(' ');
+        let (proved, id) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
+        let mut keys = words.take(Members::MOST).map_while(|it| it.parse().ok());
+        Some(Self { proved, node: NodeId::new(id), key: keys.next()?, trusted: keys.collect() })
+    }
+
+    /// Whether the node will believe the change that members with these keys sign in this generation.
+    pub(crate) fn believes(&self, generation: u32, signers: &[PublicKey]) -> bool {
+        let may_lie = quorum::liars(self.trusted.len().saturating_add(1));
+        (self.proved > 0 && self.proved == generation)
+            || signers.iter().filter(|it| self.trusted.contains(it)).count() > may_lie
+    }
+
+    /// The answer to a [challenge](crate::wire::diagnostics::CHALLENGES): a signature, and then the usual answer.
+    pub(crate) fn prove(&self, keys: &Keys, group: GroupId, challenge: u64) -> String {
+        let signature = Claim::Runs(group, self.node, challenge).sign(keys);
+        format!("{} {self}", hex(&postcard::to_stdvec(&signature).unwrap_or_default()))
+    }
+
+    /// Reads such an answer, if the node of this seat has signed it.
+    pub(crate) fn proved_by(
+        answer: &str,
+        seat: &Seat,
+        group: GroupId,
+        challenge: u64,
+    ) -> Option<Self> {
+        let (signature, rest) = answer.split_once(' ')?;
+        let signature: Signature = postcard::from_bytes(&unhex(signature)?).ok()?;
+        let claim = Claim::Runs(group, seat.node, challenge);
+        claim.is_signed_by(PublicKey::new(seat.key), &signature).then(|| Self::read(rest))?
+    }
+}
+
+impl fmt::Display for Waiting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {} {}", self.proved, self.node.number(), self.key)?;
+        self.trusted.iter().try_for_each(|it| write!(f, " {it}"))
+    }
+}
+
+/// A pending node, as a member names it in its answer about the generation.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Pending {
+    pub(crate) node: NodeId,
+    /// The digest of its seat and its predecessor.
+    digest: u64,
+}
+
+impl Pending {
+    pub(crate) fn new(seat: &Seat, replaces: Option<NodeId>) -> Self {
+        let mut bytes = Vec::new();
+        // Writing to a vector cannot fail.
+        let _ = seat.encode(&mut bytes).and_then(|()| replaces.encode(&mut bytes));
+        Self { node: seat.node, digest: digest(&bytes) }
+    }
+
+    pub(super) fn of(newcomer: &Newcomer) -> Self {
+        Self::new(&newcomer.seat, newcomer.replaces)
+    }
+
+    pub(super) fn word(all: &[Self]) -> String {
+        let entries = all.iter().map(|it| format!("{}-{:x}", it.node.number(), it.digest));
+        format!("{WORD}{}", Vec::from_iter(entries).join(","))
+    }
+
+    /// `None` if the group of that member keeps no nodes pending.
+    pub(crate) fn named_in(answer: &str) -> Option<Vec<Self>> {
+        let entry = |it: &str| {
+            let (node, digest) = it.split_once('-')?;
+            let digest = u64::from_str_radix(digest, 16).ok()?;
+            Some(Self { node: NodeId::new(node.parse().ok()?), digest })
+        };
+        let entries = answer.split(' ').find_map(|it| it.strip_prefix(WORD))?;
+        Some(entries.split(',').filter_map(entry).take(PENDING).collect())
+    }
+}
