@@ -9,12 +9,16 @@ use clap::{Args, Subcommand};
 use quorate::id::GroupId;
 use quorate_host::config::{self, Config, hybrid};
 use quorate_host::tls::Identity;
+use quorate_host::wire::protocol::Member;
 use quorate_std::ask::Asker;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 /// The pause between two questions whether a node has joined.
 const PAUSE: Duration = Duration::from_millis(200);
+
+/// How long to wait for the leader, which may have died.
+const ONE: Duration = Duration::from_secs(2);
 
 const FIXED: &str = "the members of a group with PBFT alone are fixed by the keys in all files; to replace one, make a new key with \
     `quorate council key`, list it in the files of all members and clients, and restart the members one after the other";
@@ -168,25 +172,41 @@ impl Options {
     }
 }
 
+/// The members as their leader lists them. Any other node may have missed a change.
+fn of_leader(
+    asker: &Asker,
+    (said, group): (&[Member], GroupId),
+    timeout: Duration,
+) -> Option<Vec<Member>> {
+    let leader = said.iter().find(|it| it.role == "leader")?;
+    let members =
+        asker.members(std::slice::from_ref(&leader.address), group, timeout.min(ONE)).ok()?;
+    members.iter().any(|it| it.node == leader.node && it.role == "leader").then_some(members)
+}
+
 /// A node that tolerates only crashes asks for its admission by itself.
 fn await_member(node: u64, group: &Group) -> Verdict {
     let (began, waiting) =
         (Instant::now(), Waiting::show(&format!("waiting for node {node} to join")));
     let (asker, number) = (group.asker(), GroupId::new(group.number));
     while began.elapsed() < group.timeout {
-        let members = asker.members(&group.nodes, number, group.timeout)?;
+        let said = asker.members(&group.nodes, number, group.timeout)?;
+        let members = of_leader(&asker, (&said, number), group.timeout).unwrap_or_default();
         // A node of a cluster may have no replica of the directory.
         let mut found = members
             .iter()
             .filter(|it| it.node == node && !it.leaves && (it.role != "none" || group.number == 0));
-        if found.any(|it| asker.status(&it.address, number, group.timeout).is_ok()) {
+        let runs = |it: &Member| {
+            asker.status(&it.address, number, group.timeout).is_ok_and(|it| it.node == node)
+        };
+        if found.any(runs) {
             drop(waiting);
             return show(&format!("node {node} is added"));
         }
         std::thread::sleep(PAUSE);
     }
     Err(Failure::NoAnswer(format!(
-        "node {node} has not joined within {:?}; start it with `quorate serve --join`, and read its log",
+        "node {node} has not joined within {:?}, or no leader confirms that; start it with `quorate serve --join`, and read its log",
         group.timeout
     )))
 }

@@ -153,3 +153,18 @@ fn a_refused_join_or_leave_says_why_in_one_line(runtime: Runtime) {
     assert_eq!(members(&group).len(), 1, "none of the refused nodes is a member");
     assert!(group.runs(1));
 }
+
+#[test]
+fn a_node_is_not_reported_as_added_on_the_word_of_members_that_have_missed_its_removal() {
+    let mut group = raft(5).start();
+    await_voters(&group, &[1, 2, 3, 4, 5]);
+    assert_eq!(group.run_on(1, &patiently("node add 5")).done(), "node 5 is added\n");
+    [4, 5].into_iter().for_each(|id| group.kill(id));
+    group.ask("leave 5").done();
+    group.kill_all();
+    for id in [4, 5] {
+        group.start(id);
+        group.await_line(id, "listens on");
+    }
+    group.run_on(4, "node add 5 --timeout 3s").failed(3);
+}
