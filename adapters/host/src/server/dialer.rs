@@ -1,9 +1,8 @@
 //! The connections that this node opens. A *link* keeps one connection to another node open.
 //!
-//! A link resolves the name, and lets its addresses [race](Race). On each winner it lets the node's handshake decide. If none is accepted,
-//! or the connection is lost, the link drops the frames that wait, pauses, and begins again. The protocol sends again what matters.
-//! The pauses grow while the other node is away, until that connects to this one. A node that is there is asked at a steady pace:
-//! the checks for rivals and copies count on that.
+//! A link resolves the name, and lets its addresses [race](Race). On each winner it lets the node's handshake decide. If none is accepted, or the
+//! connection is lost, the link drops the frames that wait, pauses, and begins again. The protocol sends again what matters. The pauses grow while
+//! the other node is away, until that connects to this one. A node that is there is asked at a steady pace: the checks for rivals and copies count on that.
 
 use super::io::{Bytes, ConnectionId, Dial, Happened, Lane, Report, Told};
 use super::kind::Node;

@@ -61,6 +61,18 @@ fn a_fifth_node_joins_a_hybrid_group_and_a_founder_leaves_under_load() {
 }
 
 #[test]
+fn a_node_that_is_added_before_it_runs_is_listed_and_lets_a_founder_leave() {
+    let mut nodes = four(Kind::Hybrid).started();
+    let shop = signed(&nodes, Role::Administer).signed_by(operator()).unwrap();
+    shop.add_member(NewMember::of(&nodes.config(5)).unwrap()).unwrap();
+    let last = shop.members().unwrap().pop().unwrap();
+    assert_eq!((last.node, last.role.as_str(), last.address), (5, "pending", nodes.address(5)));
+    nodes.join(5, 1);
+    shop.remove_member(NodeId::new(2)).unwrap();
+    has_members(&shop, &[1, 3, 4, 5]);
+}
+
+#[test]
 fn a_handle_goes_on_when_all_members_of_its_setup_have_left() {
     let mut nodes = four(Kind::Hybrid).started();
     let shop = signed(&nodes, Role::Administer).signed_by(operator()).unwrap();

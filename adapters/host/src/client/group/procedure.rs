@@ -241,9 +241,15 @@ impl Procedure {
         }
     }
 
-    /// Where members may lie, one node says only who leads.
+    /// Where members may lie, one node says only who leads. A list also has the pending nodes, which have no slot.
     fn believed(&self, said: Vec<Member>) -> Vec<Member> {
         let Some(known) = &self.known else { return said };
-        known.members(said.iter().find(|it| it.role == "leader").map(|it| NodeId::new(it.node)))
+        let leader = said.iter().find(|it| it.role == "leader").map(|it| NodeId::new(it.node));
+        let pending = known.pending().filter(|_| matches!(self.goal, Goal::List(None)));
+        let pending = pending.into_iter().flatten().map(|it| {
+            let (node, role) = (it.node.number(), "pending".to_owned());
+            Member { node, life: None, slot: u8::MAX, address: it.address, role, leaves: false }
+        });
+        known.members(leader).into_iter().chain(pending).collect()
     }
 }

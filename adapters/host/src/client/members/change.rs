@@ -312,9 +312,15 @@ impl MemberChange {
         };
         let members = present.without(slot);
         if quorum::liars(members.len()) == 0 {
-            return refused(format!(
-                "a group that tolerates lying members has at least four; add another node before you remove node {node}"
+            let least = "a group that tolerates lying members has at least four";
+            let Some(next) = known.pending().and_then(|it| it.first().map(|it| it.node)) else {
+                return refused(format!("{least}; add another node before you remove node {node}"));
+            };
+            // The caller may just have started it.
+            self.lack = Some(format!(
+                "{least}, and node {next} is still pending; start it before you remove node {node}"
             ));
+            return Ok(Step::Wait);
         }
         let decree = if self.goes_by_files(known, (present, members), None) {
             Decree::Change { members }

@@ -208,9 +208,10 @@ impl KnownMembers {
         let mut all = Vec::new();
         for it in lists.iter().flatten() {
             if !all.contains(it) && lists.iter().filter(|list| list.contains(it)).count() > liars {
-                all.push(*it);
+                all.push(it.clone());
             }
         }
+        all.retain(|it| members.iter().all(|member| member.node != it.node.number()));
         (lists.len() > liars).then_some(all)
     }
 

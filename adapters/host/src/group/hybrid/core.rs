@@ -186,8 +186,11 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
         charter: &Charter<S::Command, LogHash>,
         out: &mut impl Outbox<replica::Output>,
     ) {
-        let keeps_pending = charter.rules_number() >= Some(EXPECTING);
-        self.pending = keeps_pending.then(|| charter.pending().iter().map(Pending::of).collect());
+        // A node that was admitted stays pending until the answers name it as a member.
+        if self.pending.is_none() || charter.generation() == self.generation.number() {
+            let all = || charter.pending().iter().map(Pending::of).collect();
+            self.pending = (charter.rules_number() >= Some(EXPECTING)).then(all);
+        }
         self.feed(now, Input::Charter(charter), out);
     }
 

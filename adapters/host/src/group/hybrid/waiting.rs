@@ -74,9 +74,11 @@ impl fmt::Display for Waiting {
 }
 
 /// A pending node, as a member names it in its answer about the generation.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Pending {
     pub(crate) node: NodeId,
+    /// Its address for normal commands.
+    pub(crate) address: String,
     /// The digest of its seat and its predecessor.
     digest: u64,
 }
@@ -86,7 +88,8 @@ impl Pending {
         let mut bytes = Vec::new();
         // Writing to a vector cannot fail.
         let _ = seat.encode(&mut bytes).and_then(|()| replaces.encode(&mut bytes));
-        Self { node: seat.node, digest: digest(&bytes) }
+        let [address, _] = seat.addresses();
+        Self { node: seat.node, address: address.to_owned(), digest: digest(&bytes) }
     }
 
     pub(super) fn of(newcomer: &Newcomer) -> Self {
@@ -94,16 +97,22 @@ impl Pending {
     }
 
     pub(super) fn word(all: &[Self]) -> String {
-        let entries = all.iter().map(|it| format!("{}-{:x}", it.node.number(), it.digest));
+        let entries =
+            all.iter().map(|it| format!("{}-{:x}-{}", it.node.number(), it.digest, it.address));
         format!("{WORD}{}", Vec::from_iter(entries).join(","))
     }
 
     /// `None` if the group of that member keeps no nodes pending.
     pub(crate) fn named_in(answer: &str) -> Option<Vec<Self>> {
         let entry = |it: &str| {
-            let (node, digest) = it.split_once('-')?;
+            let (node, rest) = it.split_once('-')?;
+            let (digest, address) = rest.split_once('-')?;
             let digest = u64::from_str_radix(digest, 16).ok()?;
-            Some(Self { node: NodeId::new(node.parse().ok()?), digest })
+            Some(Self {
+                node: NodeId::new(node.parse().ok()?),
+                address: address.to_owned(),
+                digest,
+            })
         };
         let entries = answer.split(' ').find_map(|it| it.strip_prefix(WORD))?;
         Some(entries.split(',').filter_map(entry).take(PENDING).collect())

@@ -27,6 +27,8 @@ fn operate(world: &mut World, mut change: MemberChange) -> (bool, Vec<u64>) {
                 change.hear_figures(ask(world, &address, number).as_deref())
             }
             Step::Send(asked) => {
+                // The council of a new generation starts a moment after its members name it.
+                world.pass(1_000);
                 let mut operator = Client::new(world, &known.config().council, OPERATOR, 0);
                 operator.begin(world, &asked);
                 change.hear(known.generation(), &operator.finish(world)).unwrap();
@@ -34,6 +36,7 @@ fn operate(world: &mut World, mut change: MemberChange) -> (bool, Vec<u64>) {
         }
         world.pass(250);
     }
+    world.pass(1_500);
     (is_done, pending(&known).into_iter().map(NodeId::number).collect())
 }
 
@@ -65,6 +68,14 @@ fn a_successor_that_would_not_believe_the_members_stays_pending() {
     assert_eq!((ids(&mut world).last(), add(&mut world, 1)), (Some(&(4, 3)), 1));
     start(&mut world, 6);
     assert_eq!(operate(&mut world, successor(6)), (true, vec![]));
-    world.pass(1_500);
     assert_eq!((ids(&mut world).last(), add(&mut world, 1)), (Some(&(6, 4)), 2));
+}
+
+#[test]
+fn a_removal_waits_for_a_pending_node_that_has_just_been_started() {
+    let mut world = founded();
+    assert_eq!(operate(&mut world, adding(5)), (true, vec![5]));
+    start(&mut world, 5);
+    assert_eq!(operate(&mut world, MemberChange::remove(NodeId::new(2))), (true, vec![]));
+    assert_eq!(ids(&mut world), [(1, 0), (3, 2), (4, 3), (5, 4)]);
 }

@@ -19,7 +19,7 @@ use std::time::Instant;
 
 impl<A: Application> Group<A> {
     /// The members. In a Raft group that is the word of the first node that answers. Where members may lie, they have signed the
-    /// list, and only the role `leader` is the word of one node.
+    /// list, and only the role `leader` is the word of one node. A node that was added and does not count yet has the role `pending`.
     ///
     /// # Errors
     /// [`Failure`]. A group with PBFT alone refuses: its members are those of its configuration. So does a group of a cluster whose
@@ -32,7 +32,8 @@ impl<A: Application> Group<A> {
     /// member needs the node in its configuration.
     ///
     /// In a hybrid group the handle must be [signed by](Self::signed_by) the operator, and the node needs an id above all that were
-    /// ever members. While a member is down, start the node first: the call refuses a change that leaves the group without a quorum.
+    /// ever members. From rules 8 on, a node that does not run yet stays pending, and becomes a member when it starts. Before, it counts
+    /// at once, and the call refuses a change that leaves the group without a quorum.
     ///
     /// ```no_run
     /// # use quorate_std::{Application, Group, NewMember, Node, ServerConfig};

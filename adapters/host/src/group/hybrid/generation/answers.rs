@@ -120,6 +120,10 @@ impl Answers {
             (generation.number, generation.members, generation.to_bytes());
     }
 
+    pub(in crate::group::hybrid) const fn number(&self) -> u32 {
+        self.number
+    }
+
     pub(in crate::group::hybrid) fn bytes(&self) -> &[u8] {
         &self.bytes
     }
