@@ -303,6 +303,7 @@ impl Change<'_> {
             let left = self.timeout.saturating_sub(self.began.elapsed());
             match next {
                 Step::Done => return Ok(host::is_pending(&step).then_some(node)),
+                _ if left.is_zero() && host::may_stay_pending(&step) => return Ok(Some(node)),
                 _ if left.is_zero() && host::is_pending(&step) => {
                     let line =
                         format!("the members are unchanged, and node {node} is pending: {PENDING}");

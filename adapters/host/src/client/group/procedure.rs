@@ -161,10 +161,13 @@ impl Procedure {
             within: KnownMembers::ATTEMPT.min(left),
         };
         if left.is_zero() {
-            return Err(match &self.goal {
-                Goal::Change(change, _) => change.too_late(known, self.within),
-                _ => known.no_answer(self.within),
-            });
+            return match &self.goal {
+                Goal::Change(change, _) if change.may_stay_pending() => {
+                    Ok(Next::Done(Ok(Vec::new())))
+                }
+                Goal::Change(change, _) => Err(change.too_late(known, self.within)),
+                _ => Err(known.no_answer(self.within)),
+            };
         }
         if std::mem::take(&mut self.is_after_round) {
             return Ok(pause);

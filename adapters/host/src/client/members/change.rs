@@ -112,7 +112,7 @@ impl MemberChange {
     }
 
     /// Adds a node. It is complete when a correct member has the new generation. From rules 8 on it is also complete if the node does not
-    /// run, and is [pending](Self::is_pending).
+    /// run, and is pending.
     #[must_use]
     pub fn add(new: NewMember) -> Self {
         Self { new: Some(new.clone()), ..Self::remove(new.node()) }
@@ -143,6 +143,11 @@ impl MemberChange {
     /// Whether the group has taken the new node as pending, and has not admitted it.
     pub(crate) fn is_pending(&self) -> bool {
         self.request == Request::Expect && self.noted_in.is_some()
+    }
+
+    /// Whether the change is complete with that, because the node replaces none and has not been seen to run.
+    pub(crate) fn may_stay_pending(&self) -> bool {
+        self.is_pending() && !self.has_answered && self.replaces.is_none()
     }
 
     /// What to do next.
@@ -186,7 +191,7 @@ impl MemberChange {
 
     /// The council has taken the request. A node that runs is about to be admitted, and a predecessor leaves only then.
     fn await_admission(&mut self, newcomer: &Newcomer) -> Result<Step, Failure> {
-        if !self.is_pending() || self.has_answered || self.replaces.is_some() {
+        if !self.may_stay_pending() {
             return Ok(Step::Wait);
         } else if self.unanswered >= UNANSWERED && !matches!(newcomer, Newcomer::Waits(_)) {
             return Ok(Step::Done);

@@ -81,6 +81,12 @@ pub fn is_pending(change: &MemberChange) -> bool {
     change.is_pending()
 }
 
+/// Whether the addition is complete with that when its time is over.
+#[must_use]
+pub fn may_stay_pending(change: &MemberChange) -> bool {
+    change.may_stay_pending()
+}
+
 /// The nodes that a correct member has named as pending in the last round.
 #[must_use]
 pub fn pending(known: &KnownMembers) -> Vec<NodeId> {

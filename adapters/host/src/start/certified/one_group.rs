@@ -22,13 +22,16 @@ use quorate::quorum;
 use quorate::raft::Write;
 use quorate::replica::{Replica, base_of};
 
+/// Fetches something from the node at an address.
+type Fetch<'a> = &'a mut dyn FnMut(&str) -> Option<Backup>;
+
 /// Where the state comes from.
 pub enum Source<'a> {
     /// A backup, and that of the directory from the same time. The second is needed if other nodes have the group by now.
     Backup(&'a Backup, Option<&'a Backup>),
     /// The replicas that are left. This fetches the certified backup of the node at an address. The entries that more logs have than may
     /// lie follow the newest one.
-    Survivors(&'a mut dyn FnMut(&str) -> Option<Backup>),
+    Survivors(Fetch<'a>),
 }
 
 /// A group that was restored.
@@ -67,7 +70,7 @@ pub fn certify<S: Service<Command: Codec>>(
 pub fn restore<S: Service<Command: Codec>, C: Service<Command: Codec>>(
     operator: &mut Operator<'_, C, impl Transport<C>>,
     (group, stopped): (GroupId, &[NodeId]),
-    (source, logs): (Source<'_>, &mut dyn FnMut(&str) -> Option<Backup>),
+    (source, logs): (Source<'_>, Fetch<'_>),
     empty: fn() -> S,
 ) -> Result<Restored, Failure> {
     let refused = |it: Refusal| Failure::Refused(it.0);
@@ -133,11 +136,7 @@ struct Remains<'a, S: Service> {
 }
 
 impl<'a, S: Service<Command: Codec>> Remains<'a, S> {
-    fn of(
-        lost: &'a Lost,
-        fetch: &mut dyn FnMut(&str) -> Option<Backup>,
-        empty: fn() -> S,
-    ) -> Result<Self, Refusal> {
+    fn of(lost: &'a Lost, fetch: Fetch<'_>, empty: fn() -> S) -> Result<Self, Refusal> {
         let (site, members) = (site(lost)?, lost.placement.nodes_at(lost.placement.members));
         let (mut addresses, mut logs) = (Vec::new(), Vec::new());
         for address in site.asked().node.members.into_iter().map(|it| it.address) {
@@ -175,7 +174,7 @@ impl<'a, S: Service<Command: Codec>> Remains<'a, S> {
     /// The newest certified state, continued with the entries that a correct member has.
     fn agreed_state(
         &self,
-        fetch: &mut dyn FnMut(&str) -> Option<Backup>,
+        fetch: Fetch<'_>,
         listings: &mut Vec<Option<Listings>>,
     ) -> Result<Backup, Refusal> {
         let certified = self.addresses.iter().filter_map(|address| {

@@ -44,6 +44,9 @@ impl<S: Service<Command: Codec>, T: Transport<S>> Operator<'_, S, T> {
                 }
             }
         }
+        if change.is_pending() {
+            return self.late("the new node", "is pending; start it with --join and with the listed key, and run the command again");
+        }
         Err(of_call(change.too_late(&self.client.nodes, self.within.into()), self.within.into()))
     }
 
