@@ -52,3 +52,23 @@ fn a_log_that_one_survivor_signs_twice_is_dropped_and_named() {
     let (_, done) = recover(false, |logs| logs[1] = logs[0].clone());
     fails_with(done, "quorate group restore 1");
 }
+
+#[test]
+fn a_group_that_has_certified_no_state_yet_is_recovered_from_its_logs() {
+    let mut world = with_groups(7, 4, 1);
+    world.pass(3_000);
+    let nodes = nodes_with(&world, 1);
+    world.kill_each([nodes[2], nodes[3]]);
+    assert!(fetch(&mut world, nodes[0], 1, Download::certified()).is_none());
+    let mut logs = [0, 1].map(|at| fetch(&mut world, nodes[at], 1, Download::signed_log()));
+    let mut log_at = |address: &str| {
+        let at = nodes.iter().position(|id| address.ends_with(&format!(":700{id}")))?;
+        logs.get_mut(at)?.take()
+    };
+    let stopped = [nodes[2], nodes[3]].map(node);
+    let done = world.operate(1, |it| {
+        restore(it, (group(1), &stopped), (Source::Survivors(&mut |_| None), &mut log_at), both)
+    });
+    assert!(done.unwrap().state.is_some());
+    assert!(world.acquires(ANN, 1) && !world.acquires(BOB, 1));
+}
