@@ -314,11 +314,11 @@ impl Trust {
     }
 }
 
-/// The listings with which a restored group begins. A key that the directory has for all groups comes from there.
+/// The listings with which a restored group begins. One that the directory has for all groups comes from there. One that differs stays,
+/// because it keeps the directory's key out of that group.
 fn kept(listings: Option<Listings>, directory: &Directory) -> Vec<Listed> {
-    let is_own = |&(client, key, holder): &Listed| match directory.annex.clients.get(&client) {
-        Some(of_all) => *of_all != (key, holder) && (key.is_none() || key == of_all.0),
-        None => true,
+    let is_own = |&(client, key, holder): &Listed| {
+        directory.annex.clients.get(&client) != Some(&(key, holder))
     };
     listings.into_iter().flat_map(|it| it.clients).filter(is_own).collect()
 }
