@@ -125,8 +125,8 @@ pub mod __private {
     pub use crate::client::health::{Probe, Target, figures_in, member_ready, member_status};
     pub use crate::client::members::known::FETCH;
     pub use crate::client::members::program::{
-        WAITING, asked_in, file_lacks, forced, hear, ids, is_pending, may_stay_pending, pending,
-        pending_in, replacing, suits, using_files, with_council,
+        WAITING, asked_in, file_lacks, forced, has_other_key, hear, ids, is_pending,
+        may_stay_pending, pending, pending_in, replacing, suits, using_files, with_council,
     };
     pub use crate::client::multiplex::{Multiplexer, Pending, Sharing};
     pub use crate::client::plumbing::{

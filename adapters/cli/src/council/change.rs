@@ -142,6 +142,7 @@ impl Change<'_> {
             let line = "these members cannot take over: there must be at least four, and at most";
             return Err(Failure::Refused(format!("{line} {}", Members::MOST)));
         }
+        self.check_key()?;
         let survey = self.await_quorum()?;
         if survey.is_by_files == Some(true) {
             let unknown = self.stranger().filter(|it| !self.file.node.member_ids().contains(it));
@@ -156,6 +157,7 @@ impl Change<'_> {
         let is_first = self.present.council.group == self.file.council.group;
         let mut known = KnownMembers::new(if is_first { self.present } else { self.file }.clone());
         let steps = self.steps(&survey)?;
+        self.check_predecessor(&mut known)?;
         for node in self.unwanted(&mut known) {
             self.take_step((node, MemberChange::remove(NodeId::new(node))), &mut known)?;
         }
@@ -166,10 +168,42 @@ impl Change<'_> {
         Ok(pending)
     }
 
+    /// A node that is to be added, and is a member already, must have the member's key.
+    fn check_key(&self) -> Result<(), Failure> {
+        let Goal::Exchange { new, .. } = self.goal else { return Ok(()) };
+        let Some(new) = new.filter(|it| self.members.contains(it)) else { return Ok(()) };
+        let members = Vec::from_iter(self.members.iter().copied());
+        let answers = at_once(members.len(), |at| self.ask(members[at], GENERATION).flatten());
+        let answers = answers.iter().flatten().flatten();
+        let against = answers.filter(|it| host::has_other_key(it, self.file, new)).count();
+        if against > quorum::liars(members.len()) {
+            return Err(Failure::Refused(format!(
+                "node {new} is a member with another key; give the node a new id, and run `quorate node replace {new}` with that id"
+            )));
+        }
+        Ok(())
+    }
+
     /// The node that is to leave, if it is no member. It must be pending, or have been a member.
     fn stranger(&self) -> Option<u64> {
         let Goal::Exchange { old, .. } = self.goal else { return None };
         old.filter(|it| !self.members.contains(it))
+    }
+
+    /// A pending node may be the successor of a member, which would stay if that node were replaced.
+    fn check_predecessor(&self, known: &mut KnownMembers) -> Result<(), Failure> {
+        let (Goal::Exchange { new: Some(new), .. }, Some(old)) = (self.goal, self.stranger())
+        else {
+            return Ok(());
+        };
+        ask_round(known, self.asker, &|_| false);
+        if host::pending(known).contains(&NodeId::new(old)) {
+            return Err(Failure::Refused(format!(
+                "node {old} is pending, and no member; if it was to replace a member, run `quorate node replace` with that member and \
+                 node {new}; otherwise remove node {old}, and add node {new}"
+            )));
+        }
+        Ok(())
     }
 
     /// The nodes that are no members, and must not become any.

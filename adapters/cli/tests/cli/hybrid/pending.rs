@@ -130,3 +130,20 @@ fn a_node_with_a_mistyped_key_does_not_end_the_directory_of_a_cluster() {
     assert_eq!(group.operate(&format!("node replace 4 {new} {file}")).code, Some(0));
     await_some("the members", || (members(&group, "--group 0") == [1, 2, 3, 5]).then_some(()));
 }
+
+#[test]
+fn mistakes_with_pending_nodes_are_refused_and_a_removal_can_be_repeated() {
+    let mut group = raised(hybrid(4));
+    let (new, file) = prepared(&mut group);
+    assert_eq!(group.operate(&format!("node add {new} {file}")).code, Some(0));
+    let (next, file) = prepared(&mut group);
+    let replaced = group.operate(&format!("node replace {new} {next} {file}"));
+    assert!(replaced.err.contains("is pending, and no member"), "{replaced:?}");
+    for _ in 0..2 {
+        assert_eq!(group.operate(&format!("node remove {new}")).code, Some(0));
+    }
+    assert!(group.operate("node remove 99").err.contains("is no member"));
+    mistype(&group, 14);
+    let added = group.operate("node add 14 --config mistyped.toml");
+    assert!(added.err.contains("is a member with another key"), "{added:?}");
+}

@@ -74,6 +74,8 @@ enum Request {
     Expect,
     /// It takes a pending node off the list, and has done so if this is `true`.
     Dismiss(bool),
+    /// The same for a node that is not pending, which an earlier request may have taken off the list; and whether the group denies that.
+    Recall(bool),
 }
 
 /// What the runtime does before the next round.
@@ -303,14 +305,19 @@ impl MemberChange {
     fn removal(&mut self, known: &KnownMembers, slot: Option<Slot>) -> Result<Step, Failure> {
         let (config, node, present) = (known.config(), self.node, known.slots());
         let Some(slot) = slot else {
+            let was_found = self.sent_in.is_some() && !matches!(self.request, Request::Recall(_));
             // A group that has changed by its files does not say who has left it.
             let is_in_files = !config.is_seated
                 && known.generation() > 0
                 && config.ids().contains(&node.number());
             return if known.pending().is_some_and(|all| all.iter().any(|it| it.node == node)) {
                 self.send(known, Decree::Dismiss { node })
-            } else if self.sent_in.is_some() || was_member(config, node) || is_in_files {
+            } else if was_found || was_member(config, node) || is_in_files {
                 Ok(if known.is_settled() { Step::Done } else { Step::Wait })
+            } else if known.pending().is_some() && self.request != Request::Recall(true) {
+                let step = self.send(known, Decree::Dismiss { node });
+                self.request = Request::Recall(false);
+                step
             } else {
                 refused(format!("node {node} is no member; `members` lists them"))
             };
@@ -416,6 +423,12 @@ impl MemberChange {
                 said.node, said.key
             ));
         }
+        if let Some(own) = said.other_council(new) {
+            return refused(format!(
+                "node {node} has {own} as its address for PBFT, and not {}; give its own file to the program",
+                new.addresses()[1]
+            ));
+        }
         let (running, silent) = staying(known, next);
         let keys = Vec::from_iter(
             running.iter().filter_map(|it| key_at(known.config(), Slot::new(it.slot))),
@@ -488,7 +501,10 @@ impl MemberChange {
 
     pub(super) fn take(&mut self, generation: u32, answer: Answer) -> Result<(), Failure> {
         match (self.request, answer) {
-            (Request::Dismiss(_), Answer::Noted) => self.request = Request::Dismiss(true),
+            (Request::Dismiss(_) | Request::Recall(_), Answer::Noted) => {
+                self.request = Request::Dismiss(true);
+            }
+            (Request::Recall(_), _) => self.request = Request::Recall(true),
             // The node is being admitted, and is then removed as a member.
             (Request::Dismiss(_), Answer::Overtaken) | (_, Answer::Noted) => {
                 self.noted_in = Some(generation)

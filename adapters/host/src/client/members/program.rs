@@ -40,6 +40,18 @@ pub fn file_lacks(answer: &str, node: u64) -> bool {
     Present::nodes_in(answer).is_some_and(|mut all| all.all(|it| it != node))
 }
 
+/// Whether a member says in such an answer that this node has another key there than in the configuration.
+#[must_use]
+pub fn has_other_key(answer: &str, config: &Config, node: u64) -> bool {
+    let says = || {
+        let place = config.ids().iter().position(|it| *it == node)?;
+        let table = config.council.members.iter().find(|it| usize::from(it.slot) == place)?;
+        let (slot, _) = Present::ids_in(answer).find(|it| it.1 == node)?;
+        Present::has_in(answer, slot, node, &table.key.parse().ok()?)
+    };
+    says() == Some(false)
+}
+
 /// The same change, which may leave the group without a quorum that runs if `is_forced`.
 #[must_use]
 pub const fn forced(mut change: MemberChange, is_forced: bool) -> MemberChange {

@@ -101,6 +101,7 @@ impl<S: Service<Command: Codec>> Node for Newcomer<S> {
             io.disks.records.waiting.push(generation.record());
             return Err(Stopped(MEMBERS_CHANGED.to_owned()));
         }
+        self.waiting.has_reached = self.searching.has_reached;
         if let Some(passed) = self.searching.take_passed() {
             self.waiting.proved = self.waiting.proved.max(passed.number());
         }

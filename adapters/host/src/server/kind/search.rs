@@ -2,6 +2,7 @@
 //! does, because the members of another generation do not accept its signed hello.
 
 use crate::config::hybrid::Config;
+use crate::group::hybrid::generation::Present;
 use crate::group::hybrid::{Generation, Search};
 use crate::server::Io;
 use crate::server::dialer::{Attempt, Failure, Greeting, LinkId, Target, Verdict};
@@ -40,6 +41,8 @@ pub(super) struct Searching {
     /// How many nodes have had their turn, and when the present turn ends.
     turns: u64,
     turn_ends: Instant,
+    /// Whether a member has answered.
+    pub(super) has_reached: bool,
 }
 
 impl Searching {
@@ -57,6 +60,7 @@ impl Searching {
             between,
             turns: 0,
             turn_ends: now,
+            has_reached: false,
         }
     }
 
@@ -121,6 +125,7 @@ impl Searching {
     /// Takes the next step. Returns the newer generation, once one is found and proved.
     pub(super) fn follow<S: Service<Command: Codec>>(&mut self, io: &mut Io) -> Option<Generation> {
         if let Stage::Answered(answer) = &mut self.stage {
+            self.has_reached |= answer.as_deref().and_then(Present::read).is_some();
             if let Some(found) = self.search.hear::<S>(&self.config, answer.take()) {
                 self.stage = Stage::Found;
                 return Some(found);

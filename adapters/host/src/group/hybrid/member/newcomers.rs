@@ -16,7 +16,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         pending.filter(|it| self.group().awaits(it.seat.node)).map(|it| it.seat.clone()).collect()
     }
 
-    /// Speaks for a node that has shown the key of this seat, unless it would not believe that it was added.
+    /// Speaks for a node that has shown the key of this seat, unless it could not take part.
     pub(crate) fn welcome(
         &mut self,
         now: Now,
@@ -24,7 +24,9 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         effects: &mut Vec<Effect<S::Command>>,
     ) {
         let keys = Vec::from_iter(self.verifier().member_keys().into_iter().map(|it| it.1));
-        if self.awaited().contains(&seat) && said.believes(self.number_of_generation(), &keys) {
+        if self.awaited().contains(&seat)
+            && said.can_join(&seat, self.number_of_generation(), &keys)
+        {
             self.feed(now, Input::Newcomer(seat.node));
             self.go_on(now, Vec::new(), effects);
         }

@@ -165,6 +165,7 @@ impl HybridClusterNode {
     fn waiting(&self) -> Option<Waiting> {
         let mut waiting = Waiting::new(&self.config.directory, self.out.own.keys.public());
         (waiting.proved, _) = self.newcomer?;
+        waiting.has_reached = self.searching.as_ref().is_some_and(|it| it.has_reached);
         Some(waiting)
     }
 
