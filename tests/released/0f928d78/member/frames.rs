@@ -97,6 +97,8 @@ fn goes_through_the_story(mode: Mode) {
             Ok(places) => missing.retain(|name| places.iter().all(|it| it.name != *name)),
             // The release ignores a request of a new kind.
             Err(Unreadable::Tag { rule: "Ask", .. }) => {}
+            // Only a client that asks for an end gets this answer. No attempt of the release has the number zero.
+            Err(Unreadable::Tag { rule: "Reply", .. }) if sample.bytes.starts_with(&[0; 16]) => {}
             Err(why) => panic!("the release cannot read {}: {why:?}", to_hex(&sample.bytes)),
         }
     }
