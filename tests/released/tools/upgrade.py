@@ -282,8 +282,11 @@ class Upgrade:
             self.group.stop(other)
         self.write_alone(node)
         self.group.stop(node, how)
+        is_upgrade = self.runs[node][0] == self.old and program == self.new
         self.start(node, program, flags)
-        self.write_alone(node)
+        # The releases do not store for how long a node has taken changes, so the new program takes no more before the merge.
+        if not is_upgrade:
+            self.write_alone(node)
         self.group.until(f"node {node} shows its changes", lambda: self.has_elements(node, "--without-quorum"))
         for other in others:
             self.start(other, *self.runs[other])
