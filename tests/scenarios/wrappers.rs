@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 /// What a wrapper keeps from the user's state, each with its reason.
-const KEPT: [(&str, &str); 9] = [
+const KEPT: [(&str, &str); 10] = [
     // It has the bytes of a command, so it needs no estimate.
     ("Encoded", "weight"),
     // It has a number for a state without one, and sets that of the state.
@@ -17,6 +17,8 @@ const KEPT: [(&str, &str); 9] = [
     ("*", "IS_DETACHED"),
     // Only the wrapper of a `Member` has such a limit, and it is the outermost.
     ("*", "raised_limit"),
+    // It is hidden. Only the charter of a `Member` has it, and nothing wraps that.
+    ("*", "council_epoch"),
 ];
 
 fn root() -> PathBuf {
