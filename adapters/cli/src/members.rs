@@ -32,7 +32,8 @@ pub(crate) fn show_members(group: &Group, json: bool) -> Verdict {
 
 /// The pending nodes, as the first node that answers knows them.
 fn pending(group: &Group) -> Option<Vec<NodeId>> {
-    let (asker, number) = (group.asker(), GroupId::new(group.number));
+    let asker = group.asker();
+    let number = GroupId::new(group.number);
     let ask = |address: &String| asker.answer(address, number, ONE, GENERATION).ok();
     pending_in(&group.nodes.iter().find_map(ask)??)
 }

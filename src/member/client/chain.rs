@@ -129,7 +129,8 @@ impl Chain {
             turn.after = if is_news { self.trust.generation } else { part.begins };
             turn.began_at = if is_news { now } else { turn.began_at };
         }
-        let (after, offset) = (turn.after, turn.bytes.len());
+        let after = turn.after;
+        let offset = turn.bytes.len();
         if is_news {
             self.expect(from);
         }

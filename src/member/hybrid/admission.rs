@@ -21,7 +21,8 @@ use crate::time::Instant;
 impl<S: State, K: Keys> Hybrid<S, K> {
     /// The phase in which a member with a seat begins in the present council.
     pub(super) fn first_phase(&self, me: NodeId) -> Phase {
-        let (ring, charter) = (&self.host.ring, self.constitution().charter());
+        let ring = &self.host.ring;
+        let charter = self.constitution().charter();
         let was_member = charter.former().contains(ring.me);
         let has_new_owner = charter.members().contains(ring.me) && !was_member;
         let leaving = Phase::Leaving(Members::NONE, Instant::ORIGIN);

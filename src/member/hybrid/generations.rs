@@ -199,7 +199,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             List::first_of(contacts.iter().filter(|_| are_newer).filter_map(|it| it.key)),
         ];
         let [members, _] = &trusted;
-        let (keys, scope) = (&ring.keys, ring.scope);
+        let keys = &ring.keys;
+        let scope = ring.scope;
         // A correct member of the council has all signatures, and a newcomer may need each of them.
         let is_fellow = self.generation() == Some(ended) && ring.is_member(from);
         let is_signed = if is_fellow {

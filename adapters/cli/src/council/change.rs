@@ -289,7 +289,8 @@ impl Change<'_> {
     fn steps(&self, survey: &Survey) -> Result<Vec<(u64, MemberChange)>, Failure> {
         let (up, lost): (Vec<u64>, Vec<u64>) =
             self.members.difference(&self.wanted).partition(|it| survey.running.contains(*it));
-        let (mut up, mut lost) = (up.into_iter(), lost.into_iter());
+        let mut up = up.into_iter();
+        let mut lost = lost.into_iter();
         let removal = |id| (id, MemberChange::remove(NodeId::new(id)));
         let (mut steps, mut size) = (Vec::new(), self.members.len());
         for id in self.wanted.difference(&self.members) {

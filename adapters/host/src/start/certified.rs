@@ -220,7 +220,8 @@ impl Trust {
         let (_, former, of_directory) = self.cluster.as_ref().ok_or_else(|| refusal(why))?;
         self.check_founder(file)?;
         // A node checks the groups of the others too, so that all founders succeed or none.
-        let (mut backups, mut clients) = (SortedMap::new(), SortedMap::new());
+        let mut backups = SortedMap::new();
+        let mut clients = SortedMap::new();
         for group in former.groups.keys().filter(|it| !self.missing.contains(it)) {
             let backup = load(*group).map_err(Refusal)?;
             backups.insert(*group, self.checked::<S>(*group, &backup)?);

@@ -250,7 +250,8 @@ impl Procedure {
         let leader = said.iter().find(|it| it.role == "leader").map(|it| NodeId::new(it.node));
         let pending = known.pending().filter(|_| matches!(self.goal, Goal::List(None)));
         let pending = pending.into_iter().flatten().map(|it| {
-            let (node, role) = (it.node.number(), "pending".to_owned());
+            let node = it.node.number();
+            let role = "pending".to_owned();
             Member { node, life: None, slot: u8::MAX, address: it.address, role, leaves: false }
         });
         known.members(leader).into_iter().chain(pending).collect()

@@ -250,7 +250,9 @@ impl MemberChange {
         addresses: [&String; 2],
         key: &PublicKey,
     ) -> Result<Step, Failure> {
-        let (config, node, present) = (known.config(), self.node, known.slots());
+        let config = known.config();
+        let node = self.node;
+        let present = known.slots();
         let (replaces, left) = self.predecessor(known).unzip();
         let staying = present.minus(left.into_iter().collect());
         let [address, council] = addresses.map(|it| config::address(it).map_err(Failure::Refused));
@@ -303,7 +305,9 @@ impl MemberChange {
     }
 
     fn removal(&mut self, known: &KnownMembers, slot: Option<Slot>) -> Result<Step, Failure> {
-        let (config, node, present) = (known.config(), self.node, known.slots());
+        let config = known.config();
+        let node = self.node;
+        let present = known.slots();
         let Some(slot) = slot else {
             let was_found = self.sent_in.is_some() && !matches!(self.request, Request::Recall(_));
             // A group that has changed by its files does not say who has left it.
@@ -415,7 +419,9 @@ impl MemberChange {
         new: &Seat,
         (next, expects): (Members, bool),
     ) -> Result<Option<Step>, Failure> {
-        let (node, key, [address, _]) = (new.node, PublicKey::new(new.key), new.addresses());
+        let node = new.node;
+        let key = PublicKey::new(new.key);
+        let [address, _] = new.addresses();
         if (said.node, said.key) != (node, key) {
             return refused(format!(
                 "node {} with the key {} waits at {address}, and not node {node} with the key {key}; add what `NewMember::of` returns \

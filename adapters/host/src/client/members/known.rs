@@ -130,7 +130,8 @@ impl KnownMembers {
                 present.members.contains(*slot) && ids.get(slot.position()) != Some(id)
             });
             let other_ids = differs.then(|| named.into_iter().map(|it| it.1).collect());
-            let (members, words) = (present.members, answer.clone().unwrap_or_default());
+            let members = present.members;
+            let words = answer.clone().unwrap_or_default();
             self.said.insert(address.to_owned(), Said { members, other_ids, words });
             self.note_founders(present.members);
         }
@@ -203,8 +204,8 @@ impl KnownMembers {
     pub(crate) fn pending(&self) -> Option<Vec<Pending>> {
         let members = self.members(None);
         let named = |it| self.confirmation_of(it).and_then(Pending::named_in);
-        let (lists, liars) =
-            (Vec::from_iter(members.iter().filter_map(named)), quorum::liars(members.len()));
+        let lists = Vec::from_iter(members.iter().filter_map(named));
+        let liars = quorum::liars(members.len());
         let mut all = Vec::new();
         for it in lists.iter().flatten() {
             if !all.contains(it) && lists.iter().filter(|list| list.contains(it)).count() > liars {

@@ -31,7 +31,9 @@ pub(super) fn slot_for(
     addresses: [&String; 2],
     key: &PublicKey,
 ) -> Result<Slot, Failure> {
-    let (id, ids, mut config) = (node.number(), config.ids(), config.clone());
+    let id = node.number();
+    let ids = config.ids();
+    let mut config = config.clone();
     let highest = present.iter().filter_map(|it| ids.get(it.position())).max();
     if let Some(highest) = highest.filter(|it| **it >= id) {
         return refused(format!(
@@ -39,7 +41,8 @@ pub(super) fn slot_for(
         ));
     }
     let [address, council] = addresses.map(|it| config::address(it).map_err(Failure::Refused));
-    let (address, council) = (address?, council?);
+    let address = address?;
+    let council = council?;
     let slot = if is_full(&config, node) {
         // That of the oldest former member.
         let free = Members::first(Members::MOST)

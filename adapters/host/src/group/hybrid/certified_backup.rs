@@ -49,7 +49,8 @@ pub(crate) struct Listings {
 impl Proof {
     /// Whether more of these members have signed it than may lie.
     pub(super) fn is_signed_by(&self, members: &Config) -> bool {
-        let (group, (keys, liars)) = (GroupId::new(members.node.group.id), trusted_in(members));
+        let group = GroupId::new(members.node.group.id);
+        let (keys, liars) = trusted_in(members);
         Generation::from_bytes(&self.generation)
             .is_some_and(|it| self.signed.is_signed_by(group_of(group, it.number()), &keys, liars))
     }

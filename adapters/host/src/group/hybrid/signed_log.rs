@@ -31,7 +31,8 @@ pub(crate) struct Log<C> {
 
 impl<C: Codec + Clone + PartialEq + Serialize + DeserializeOwned> Log<C> {
     pub(super) fn of<S: Service<Command = C>>(replica: &Replica<S>, proof: Option<Proof>) -> Self {
-        let (log, mut entries) = (replica.raft().log(), Vec::new());
+        let log = replica.raft().log();
+        let mut entries = Vec::new();
         let mut index = log.start().index;
         for entry in replica.entries(index.next(), log.last().index) {
             index = index.next();
@@ -46,7 +47,8 @@ impl<C: Codec + Clone + PartialEq + Serialize + DeserializeOwned> Log<C> {
         signer: &Signer,
         (from, settings): ((u64, u64), (u32, u64)),
     ) -> Option<Backup> {
-        let (mut state, log) = (Vec::new(), postcard::to_stdvec(self).ok()?);
+        let mut state = Vec::new();
+        let log = postcard::to_stdvec(self).ok()?;
         (self.start, Stamp::ZERO).encode(&mut state).ok()?;
         let signature = signer.claim(Claim::Log(GroupId::new(from.0), &log));
         state.extend(postcard::to_stdvec(&signature).ok()?);

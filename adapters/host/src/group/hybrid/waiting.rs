@@ -43,7 +43,8 @@ impl Waiting {
 
     pub(crate) fn read(answer: &str) -> Option<Self> {
         let mut words = answer.split(' ');
-        let (proved, id) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
+        let proved = words.next()?.parse().ok()?;
+        let id = words.next()?.parse().ok()?;
         let mut keys = words.take(Members::MOST).map_while(|it| it.parse().ok());
         Some(Self {
             proved,

@@ -62,7 +62,8 @@ impl Challenges {
             self.stage = Stage::Idle;
             return;
         };
-        let ([address, _], group) = (seat.addresses().map(str::to_owned), self.group);
+        let [address, _] = seat.addresses().map(str::to_owned);
+        let group = self.group;
         let target =
             Target { address, name: any_node(group), group, patience: WITHIN, pause: BETWEEN };
         io.open_link(LinkId::Pending, target);

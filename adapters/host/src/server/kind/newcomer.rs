@@ -46,8 +46,8 @@ impl<S: Service<Command: Codec>> Newcomer<S> {
         search: Search,
         left: Inheritance<S>,
     ) -> Self {
-        let (group, waiting) =
-            (GroupId::new(config.node.group.id), Waiting::new(&config, keys.public()));
+        let group = GroupId::new(config.node.group.id);
+        let waiting = Waiting::new(&config, keys.public());
         let searching = Searching::every(BETWEEN, now, config, search);
         Self {
             group,

@@ -78,7 +78,9 @@ pub fn restore<S: Service<Command: Codec>, C: Service<Command: Codec>>(
     let digest =
         if let Source::Backup(it, _) = source { Some(state_digest(&it.state)) } else { None };
     let is_repeated = operator.has_begun(&lost, digest)?;
-    let (mut state, mut dropped, mut locked_out) = (None, Vec::new(), Vec::new());
+    let mut state = None;
+    let mut dropped = Vec::new();
+    let mut locked_out = Vec::new();
     if !is_repeated {
         let remains = Remains::<S>::of(&lost, logs, empty).map_err(refused)?;
         let (backup, clients);
@@ -137,8 +139,10 @@ struct Remains<'a, S: Service> {
 
 impl<'a, S: Service<Command: Codec>> Remains<'a, S> {
     fn of(lost: &'a Lost, fetch: Fetch<'_>, empty: fn() -> S) -> Result<Self, Refusal> {
-        let (site, members) = (site(lost)?, lost.placement.nodes_at(lost.placement.members));
-        let (mut addresses, mut logs) = (Vec::new(), Vec::new());
+        let site = site(lost)?;
+        let members = lost.placement.nodes_at(lost.placement.members);
+        let mut addresses = Vec::new();
+        let mut logs = Vec::new();
         for address in site.asked().node.members.into_iter().map(|it| it.address) {
             let Some(at) = site.node_with(&address).filter(|it| !lost.stopped.contains(*it)) else {
                 continue;
@@ -212,7 +216,8 @@ impl<'a, S: Service<Command: Codec>> Remains<'a, S> {
     /// The state after these further entries.
     fn continued(&self, state: &Backup, entries: &[Logged<S::Command>]) -> Option<Backup> {
         let mut replica = replica(&self.lost.file.directory, state, (self.empty)()).ok()?;
-        let (base, mut index) = (base_of(&state.state).ok()?, state.last.index);
+        let base = base_of(&state.state).ok()?;
+        let mut index = state.last.index;
         replica.replay(&Write::Rebase { term: state.last.term, vote: None, base }, &[]).ok()?;
         for (term, entry) in entries {
             index = index.next();

@@ -80,7 +80,8 @@ pub(crate) fn own_keys(
     config: &Config,
     settings: &Settings,
 ) -> Result<Keys, StartError> {
-    let (council, given) = (&config.council, settings.keys.clone().or_else(|| config.keys.clone()));
+    let council = &config.council;
+    let given = settings.keys.clone().or_else(|| config.keys.clone());
     let keys = given.map_or_else(|| platform.keys(&council.data.join("key")), Ok);
     let keys = keys.map_err(|it| StartError::Council(OpenError::Keys(it)))?;
     let own = council.members.iter().find(|it| it.slot == council.me.number());

@@ -12,7 +12,8 @@ use std::time::Duration;
 
 /// Works on a change for at most 15 s. Returns whether it is complete, and the pending nodes.
 fn operate(world: &mut World, mut change: MemberChange) -> (bool, Vec<u64>) {
-    let (mut known, mut is_done) = (KnownMembers::new(config(1)), false);
+    let mut known = KnownMembers::new(config(1));
+    let mut is_done = false;
     for _ in 0..60 {
         while let Some((address, number)) = known.question() {
             known.hear::<State>(ask(world, &address, number), Duration::ZERO);

@@ -45,13 +45,15 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
 
     /// The group, the node and the settings that a [`Backup`] names.
     fn head(&self) -> ((u64, u64), (u32, u64)) {
-        let (voters, driver) = (self.group().members()[0].len() as u32, &self.node.driver);
+        let voters = self.group().members()[0].len() as u32;
+        let driver = &self.node.driver;
         let timeout = driver.core().inner().configured_timeout.as_millis();
         ((self.group.number(), driver.book().me().node.number()), (voters, timeout))
     }
 
     fn backup(&self) -> Option<Backup> {
-        let (proof, (from, settings)) = (self.proof()?, self.head());
+        let proof = self.proof()?;
+        let (from, settings) = self.head();
         let checkpoints = *proof.signed.rules::<S>(self.others)?.charter().checkpoints();
         let snapshot = checkpoints.iter().find_map(|it| self.group().state_at(it))?;
         proof.with::<S>(snapshot, from, settings)
