@@ -4,7 +4,7 @@
 //! beside one dead member no quorum would be left that could remove it. So a node becomes a member in these steps:
 //!
 //! 1. The operator sends [`Decree::Expect`](super::Decree::Expect). The node is [pending](Charter::pending), and has no slot.
-//! 2. The node shows the members' hosts that it has the listed key, again and again. Each gives [`Input::Newcomer`](crate::group::Input::Newcomer).
+//! 2. The node shows the members' hosts that it has the listed key, in each epoch. Each host gives [`Input::Newcomer`](crate::group::Input::Newcomer).
 //! 3. These members wish the epoch to end, and name the node in their reports.
 //! 4. When `f + 1` members have done so, one of them is correct. The next opening gives the node a slot, and removes its predecessor.
 //!
@@ -222,7 +222,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         let admitted = self.newcomers.iter().find(|it| self.is_admitted(it));
         match admitted.and_then(|it| Some((it.seat.clone(), self.admission(it)?))) {
             Some((seat, Admission { slot, members })) => {
-                // Nobody can fetch from a member whose slot has a new owner. It could be the only correct one that has the base.
+                // Members cannot fetch from a predecessor once its slot has a new owner. So `f + 1` other members must have the base.
                 if holders.without(slot).len() < self.weak() {
                     return self.end_epoch();
                 }

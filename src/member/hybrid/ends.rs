@@ -1,10 +1,10 @@
 //! The chain of signed ends, by which members and clients follow any number of changes of the members.
 //!
-//! Each change ends a council. Its members sign its last state, and that state lists the next members with their keys. So whoever trusts the
-//! members of one generation can learn those of the next, if more of them have signed than may lie.
+//! Each change ends a council. Its members sign its last state, and that state lists the next members with their keys. So a client or
+//! node that trusts the members of one generation can learn those of the next, if `f + 1` of them have signed.
 //!
-//! A member that has joined later lacks the ends from before, and soon nobody else may have them. So it fetches them. It cannot check them
-//! against members that it never knew, so it keeps one when `f + 1` present members have sent the same state.
+//! A new member lacks the ends from before its arrival. It fetches them, because the members that have them may be replaced next. It never
+//! knew their signers, so it keeps an end only when `f + 1` present members have sent the same state.
 
 use super::Hybrid;
 use super::constitution::Constitution;

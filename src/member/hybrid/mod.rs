@@ -60,10 +60,12 @@ type CouncilOf<K> =
 ///
 /// To add a node, start it with the present members as its [contacts](super::Config::with_contacts), and let the operator
 /// [add](super::client::Request::Add) it. The node is [pending](super::Member::pending), and counts toward no quorum, until `f + 1` members have
-/// seen that it runs with the listed key, hears them, and knows their keys. A [replacement](super::client::Request::Replace) removes the predecessor in the same step, and needs no
-/// free slot. Members keep the signed proofs of the last 256 changes, or of two without an allocator. A member that was away follows these as
+/// seen that it runs with the listed key, hears them, and knows their keys. Below [rules 8](crate::rules) an added node counts at once, and is
+/// one of the `f` faulty members until it runs. A [replacement](super::client::Request::Replace) removes the predecessor in the step that
+/// admits the node, and needs no free slot.
+///
+/// Members keep the signed proofs of the last 256 changes, or of two without an allocator. A member that was away follows these as
 /// soon as it reaches one node that has them. If it has missed more, it is [waiting](Status::Waiting) for the present members as its contacts.
-/// Below [rules 8](crate::rules) an added node counts at once, and is one of the `f` faulty members until it runs.
 ///
 /// ```
 /// # use quorate::{group::OPERATOR, id::*, lease::Custody, member::*, time::Now};

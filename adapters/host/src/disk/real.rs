@@ -23,7 +23,7 @@ pub struct RealDisk {
     counts_links: bool,
 }
 
-/// Why a sync fails in a folder that was deleted. Its open files still take writes, which nobody will ever read.
+/// Why a sync fails in a folder that was deleted. Its open files still take writes, but the node cannot read them after a restart.
 pub(crate) const GONE: &str = "the data folder was deleted while the node ran, so the node can store nothing; treat it as a node that \
     has lost its disk";
 
