@@ -55,6 +55,15 @@ fn start_with_first_contacts(group: &mut Group, at: usize, slots: usize) {
     group.config = present;
 }
 
+/// The files of the first member have its old state too, so only the voters show that it has caught up.
+#[track_caller]
+fn assert_first_follows(group: &mut Group) {
+    let newest = NodeId::new(group.hosts.len() as u64);
+    let follows = |it: &Group| member(it, 0).voters().any(|it| it == newest);
+    assert!(group.run_until(Span::secs(60), follows));
+    assert_reaches(group, 4, [1, 0, 0]);
+}
+
 fn critical(group: &mut Group, user: usize) -> Outcome<u64> {
     group.ask(user, &Request::Critical(Command::Stock(1))).unwrap()
 }
@@ -86,7 +95,7 @@ fn a_member_that_has_missed_too_many_says_so_and_catches_up_with_new_contacts() 
     assert_eq!(member(group, 0).status(), Status::Waiting);
     assert!(group.hosts[0].unheeded.contains(&Ignored::UnknownSigners));
     group.start(0).unwrap();
-    assert_reaches(group, 4, [1, 0, 0]);
+    assert_first_follows(group);
 }
 
 #[test]
@@ -163,6 +172,6 @@ fn the_chain_outlasts_replacements_that_follow_each_other_at_once() {
         (7..=9).for_each(|id| _ = group.add_host(NodeId::new(id), Disk::default()).unwrap());
         group.run(Span::secs(30));
         start_with_first_contacts(group, 0, 4);
-        assert_reaches(group, 4, [1, 0, 0]);
+        assert_first_follows(group);
     }
 }

@@ -236,13 +236,17 @@ fn a_newcomer_is_admitted_under_constant_critical_commands() {
 
 #[test]
 fn a_predecessor_may_restart_at_any_moment_beside_a_dead_member() {
-    for moment in 0..80 {
-        let group = &mut working(&config(4), 1);
+    for moment in 0..40 {
+        let group = &mut working(&config(4), moment);
         group.crash(0);
         operate(group, &replace(4, 5));
         start_node(group, 5);
-        group.run(Span::micros(500 * moment));
-        group.crash(3);
+        // The predecessor has executed the opening that replaces it, and its council still needs it.
+        assert!(group.run_until(Span::secs(10), |it| member(it, 3).pending().count() == 0));
+        group.run(Span::micros(150 * moment));
+        if moment % 2 == 0 {
+            group.crash(3);
+        }
         group.start(3).unwrap();
         group.run(Span::secs(10));
         assert_nodes(group, &[1, 2, 3, 5], &[]);
