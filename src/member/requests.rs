@@ -132,6 +132,8 @@ pub(super) enum Unfit {
     TooNew,
     /// The state is too large, and the command does not make it smaller.
     Grows,
+    /// After this change of the members no quorum would run.
+    WouldStop,
 }
 
 /// The command of the operator.
@@ -159,7 +161,7 @@ impl_codec!(struct Attempt { client, number });
 impl_codec!(struct SignedDecree<P> { client, sequence, salt, decree, proof });
 impl_codec!(enum Change { 0 => Add(node, key), 1 => Remove(node), 2 => Replace { old, new, key } });
 impl_codec!(enum Verdict<R> { 0 => Applied(response), 1 => TooLong, 2 => Said(answer), 3 => Void, 4 => Last(number), 5 => Unfit(why) });
-impl_codec!(enum Unfit { 0 => Invalid, 1 => TooNew, 2 => Grows });
+impl_codec!(enum Unfit { 0 => Invalid, 1 => TooNew, 2 => Grows, 3 => WouldStop });
 impl_codec!(enum Ask {
     0 => Ticket,
     1 => Open(ticket, session),

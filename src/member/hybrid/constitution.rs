@@ -1,5 +1,6 @@
 //! The state machine of the council: the charter, which also understands "add this node", "remove that one" and "replace it".
 
+use super::roll_call::Prospect;
 use crate::bounded::List;
 use crate::codec::{Malformed, NoRoom, Sink, decode_all};
 use crate::group::wiring::Governing;
@@ -10,6 +11,7 @@ use crate::member::encoded::Command;
 use crate::member::keys::HashOf;
 use crate::member::requests::Change;
 use crate::member::{Config, Keys, Node};
+use crate::quorum;
 use crate::rules::RulesNumber;
 use crate::state_machine::{Position, StateMachine};
 
@@ -122,7 +124,28 @@ impl<K: Keys> Constitution<K> {
         self.decree_for(change).map_or(refusal, |it| self.charter.apply_request(request, at, &it))
     }
 
-    /// The decree for such a change. `None` if a new node finds no slot, or its id was used.
+    /// What this request would make of the members with the next opening. `None` if it would leave them as they are.
+    pub(super) fn prospect(&self, client: ClientId, decree: &Decree<Command>) -> Option<Prospect> {
+        let (OPERATOR, [Command::Whole(bytes)]) = (client, decree.critical_commands()) else {
+            return None;
+        };
+        let change = decode_all(bytes).ok()?;
+        let newcomer = match change {
+            Change::Remove(_) => None,
+            _ if self.keeps_pending() => return None,
+            Change::Add(id, key) => Some(Node::new(id).with_key(key)),
+            Change::Replace { .. } => return None,
+        };
+        let Decree::Seat { members, .. } = self.decree_for(&change)? else { return None };
+        let changes = members != self.charter.members() && quorum::liars(members.len()) > 0;
+        changes.then_some(Prospect { members, newcomer })
+    }
+
+    fn keeps_pending(&self) -> bool {
+        self.rules_number() >= Some(RulesNumber::EIGHTH)
+    }
+
+    /// The decree for a change with the next opening. `None` if a new node finds no slot, or its id was used.
     fn decree_for(&self, change: &Change) -> Option<Decree<Command>> {
         let (nodes, present) = (self.nodes(), self.charter.members());
         let mut seats = self.seats();
@@ -178,7 +201,7 @@ impl<K: Keys> StateMachine for Constitution<K> {
             return self.charter.apply_request(request, at, decree);
         };
         let Ok(change) = decode_all(bytes) else { return Answer::NotAllowed };
-        if self.rules_number() >= Some(RulesNumber::EIGHTH) {
+        if self.keeps_pending() {
             self.change(request, at, &change)
         } else {
             self.change_at_once(request, at, &change)

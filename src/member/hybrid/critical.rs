@@ -2,6 +2,7 @@
 
 use super::council::Surroundings;
 use super::keyring::Checked;
+use super::roll_call::Attendance;
 use super::upgrade::objection;
 use super::{Hybrid, Phase};
 use crate::bounded::{List, Map};
@@ -95,14 +96,27 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 .filter(|it| it.salt == from.attempt)
                 .and_then(|it| self.check_request(config, it)),
         };
-        let Some(request) = request else { return cx.reply(from, Reply::Rejected) };
+        match request {
+            Some(it) => self.consider(from, it, cx),
+            None => cx.reply(from, Reply::Rejected),
+        }
+    }
+
+    /// Takes a client's request, or refuses it, or leaves it for the client to repeat.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    pub(super) fn consider(&mut self, from: Caller, request: Checked<K>, cx: &mut Context<'_>) {
         let is_open = self.council.is_open((request.request.client, request.request.sequence));
         let room = if is_open { self.room_for(&request, cx) } else { Room::Enough };
-        let objection = objection(self.group.replica().state(), &request.request);
-        match objection.filter(|_| is_open).or((room == Room::Lacking).then_some(Unfit::Grows)) {
+        let attendance =
+            if is_open { self.call_roll(from, &request, cx) } else { Attendance::Enough };
+        let objection = objection(self.group.replica().state(), &request.request)
+            .filter(|_| is_open)
+            .or((room == Room::Lacking).then_some(Unfit::Grows))
+            .or((attendance == Attendance::Lacking).then_some(Unfit::WouldStop));
+        match objection {
             // In both cases the client repeats its request.
             Some(Unfit::TooNew) if self.expects_version() => return,
-            None if room == Room::Unknown => return,
+            None if room == Room::Unknown || attendance == Attendance::Unknown => return,
             Some(why) => {
                 self.host.sign_answer(from, request.name, encoding!(Verdict::<()>::Unfit(why)), cx);
                 return;

@@ -7,6 +7,7 @@ use super::constitution::Constitution;
 use super::ends::{End, Ends};
 use super::messages::Topic;
 use super::recovery::new_council;
+use super::roll_call::RollCall;
 use super::{Hybrid, Phase, Trust};
 use crate::bounded::{List, Map, apart};
 use crate::codec::{Malformed, decode_all};
@@ -29,6 +30,7 @@ pub(super) struct Generations<P> {
     pub(super) trust: Trust,
     /// The pending nodes whose proof this member waits for.
     pub(super) challenged: List<NodeId, PENDING>,
+    pub(super) roll_call: Option<RollCall<P>>,
     /// The first generation that this member knows itself to be in.
     pub(super) seated_in: u32,
     /// The record by which it has joined in this run, or zero.
@@ -46,6 +48,7 @@ impl<P> Generations<P> {
             ends: Ends::new(),
             trust: Trust::in_contacts(config),
             challenged: List::new(),
+            roll_call: None,
             seated_in,
             joined_with: 0,
             is_outdated: false,
@@ -253,6 +256,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         self.council.inherit(legacy);
         self.generations.ends.keep(end, &next);
         self.generations.is_outdated = false;
+        self.generations.roll_call = None;
         self.host.ring.follow(&self.council);
         self.agreement.renumber(self.host.ring.me);
         apart(|| self.wiring = Wiring::new(self.host.ring.me, self.council.others()));

@@ -45,7 +45,8 @@ pub(super) enum Topic {
     /// Asks for the end of this generation, or for the one that has made the sender a member. A `NeedEnd` of [`requests`](crate::member::requests) may follow then.
     NeedEnd(Option<u32>),
     End,
-    /// A removed member asks whether the receiver holds the opening of this epoch or a later one; and the answer that it does.
+    /// A removed member asks whether the receiver holds the opening of this epoch or a later one; and the answer that it does. With
+    /// epoch 0, which all hold, this is a [roll call](super::roll_call).
     MayLeave(u32),
     Holds(u32),
     /// Asks for the end that begins this generation, and for those before it; and some of them, the newest first. These need rules 8.
@@ -178,6 +179,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 ..,
             ) if Some(theirs) != own => self.compare_generations(node, Some(theirs), None, cx),
             (Topic::MayLeave(epoch), ..) => self.release(node, epoch, cx),
+            (Topic::Holds(0), Some(from), _) => self.count_present(Some(from), cx),
             (Topic::Holds(epoch), Some(from), _) => self.count_holder(from, epoch),
             (Topic::Question(_), Some(from), _) => self.testify(from, run, cx),
             (Topic::Testimony(_, asked), Some(from), _) if asked == cx.own.run.number => {

@@ -13,6 +13,7 @@ mod messages;
 mod newcomers;
 mod recall;
 mod recovery;
+mod roll_call;
 #[cfg(test)]
 #[cfg(not(feature = "alloc"))]
 mod tests;
@@ -62,7 +63,7 @@ type CouncilOf<K> =
 /// [add](super::client::Request::Add) it. The node is [pending](super::Member::pending), and counts toward no quorum, until `f + 1` members have
 /// seen that it runs with the listed key, hears them, and knows their keys. Below [rules 8](crate::rules) an added node counts at once, and is
 /// one of the `f` faulty members until it runs. A [replacement](super::client::Request::Replace) removes the predecessor in the step that
-/// admits the node, and needs no free slot.
+/// admits the node, and needs no free slot. The members [refuse](super::client::Refusal::WouldStop) a change after which no quorum would run.
 ///
 /// Members keep the signed proofs of the last 256 changes, or of two without an allocator. A member that was away follows these as
 /// soon as it reaches one node that has them. If it has missed more, it is [waiting](Status::Waiting) for the present members as its contacts.

@@ -68,19 +68,18 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         }
     }
 
-    /// Sends such a node that end, and challenges it if it is pending.
+    /// Sends such a node that end, and challenges it if it is pending or a roll call waits for it.
     #[inline(never)]
     pub(super) fn answer_outsider(&mut self, node: NodeId, need: NeedEnd, cx: &mut Context<'_>) {
         if let Some(it) = self.generations.ends.next_for(need.newest, Some(need.after)) {
             cx.send(node, encoding!(Topic::End, it.end));
         }
-        let group = &self.group;
+        let call = self.generations.roll_call.as_ref();
+        let awaits =
+            |it| self.group.awaits(it) || call.is_some_and(|call| call.key_of(it).is_some());
         let challenged = &mut self.generations.challenged;
-        challenged.retain(|it| *it != node && group.awaits(*it));
-        if group.awaits(node)
-            && !self.generations.ends.is_fetching()
-            && challenged.push(node).is_ok()
-        {
+        challenged.retain(|it| *it != node && awaits(*it));
+        if awaits(node) && !self.generations.ends.is_fetching() && challenged.push(node).is_ok() {
             cx.send(node, encoding!(Topic::Challenge));
         }
     }
@@ -105,7 +104,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     ) -> Result<(), Malformed> {
         let Proof { signature, trusted } = decode_all(bytes)?;
         let pending = self.constitution().charter().pending();
-        let key = pending.iter().find(|it| it.seat.node == node).map(|it| it.seat.key);
+        let listed = pending.iter().find(|it| it.seat.node == node).map(|it| it.seat.key);
+        let key = listed.or_else(|| self.generations.roll_call.as_ref()?.key_of(node));
         let Some(key) = key.filter(|_| self.generations.challenged.contains(&node)) else {
             return Ok(());
         };
@@ -115,8 +115,11 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             Ignored::OtherKey
         } else if !ring.would_convince(&trusted) {
             Ignored::OtherContacts
-        } else {
+        } else if listed.is_some() {
             let _ = self.step(group::Input::Newcomer(node), cx);
+            return Ok(());
+        } else {
+            self.count_present(None, cx);
             return Ok(());
         };
         self.generations.pauses.pause(node, cx.now.mono.after(cx.own.config.timeout.times(PAUSE)));

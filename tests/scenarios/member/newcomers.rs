@@ -177,6 +177,45 @@ fn a_replacement_needs_rules_8() {
 }
 
 #[test]
+fn below_rules_8_a_newcomer_that_the_quorum_needs_must_show_its_key() {
+    let group = &mut working(&config(7).with_upgrades(Policy::Keep), 1);
+    let refused = Ok(Outcome::Refused(Refusal::WouldStop));
+    group.crash(3);
+    assert_eq!(group.ask(OPERATOR, &add(5)), refused);
+    start_node(group, 5);
+    assert_eq!(group.ask(OPERATOR, &Request::Add(NodeId::new(5), key(55))), refused);
+    assert_nodes(group, &[1, 2, 3, 4], &[]);
+    assert_serves(group);
+
+    operate(group, &add(5));
+    operate(group, &remove(4));
+    assert_nodes(group, &[1, 2, 3, 5], &[]);
+    assert_serves(group);
+}
+
+#[test]
+fn below_rules_8_a_group_that_can_spare_a_member_adds_a_node_that_does_not_run() {
+    let group = &mut working(&config(7).with_upgrades(Policy::Keep), 1);
+    operate(group, &add(5));
+    assert_nodes(group, &[1, 2, 3, 4, 5], &[]);
+    assert_serves(group);
+}
+
+#[test]
+fn a_removal_after_which_no_quorum_would_run_is_refused() {
+    let group = &mut working(&Group::config(7).with_limits(Limits { members: 7, ..SMALL }), 1);
+    group.crash(5);
+    group.crash(6);
+    assert_eq!(group.ask(OPERATOR, &remove(1)), Ok(Outcome::Refused(Refusal::WouldStop)));
+    assert_nodes(group, &[1, 2, 3, 4, 5, 6, 7], &[]);
+
+    operate(group, &remove(7));
+    operate(group, &remove(1));
+    assert_nodes(group, &[2, 3, 4, 5, 6], &[]);
+    assert_serves(group);
+}
+
+#[test]
 fn all_members_are_replaced_without_a_free_slot_dead_or_alive() {
     let group = &mut working(&config(4), 1);
     for old in 1..=8 {

@@ -22,7 +22,7 @@ pub enum Exception {
     /// change, because the member was alone.
     OnlyCopyLost,
     /// Below rules 8, a node that is added to a hybrid group is one of its faulty members until it runs with the listed key. Released
-    /// programs add a node before it runs, and their logs must replay.
+    /// programs add a node before it runs, and their logs must replay. The members refuse the addition if no quorum answers without it.
     CountsAtOnce,
 }
 

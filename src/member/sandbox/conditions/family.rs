@@ -36,7 +36,7 @@ impl Family {
     ];
 
     /// Those that a run draws only if their switch is on.
-    pub const SWITCHED: [Self; 3] = [Self::Changes, Self::SlowLinks, Self::SlowProcessors];
+    pub const SWITCHED: [Self; 2] = [Self::SlowLinks, Self::SlowProcessors];
 
     /// Its name in reports, and that of its switch.
     #[must_use]

@@ -278,7 +278,9 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
 
     /// The newcomer never runs with the key that the group lists. So the group must not count on it, whatever other members it has lost.
     fn mistype_key(&mut self) -> Result<(), Finding> {
-        if self.counts_at_once() && !self.has_quorum(&self.operator.members, 1) {
+        // A faulty member that runs may answer the roll call, and fail afterwards.
+        let may_answer = self.watch.faulty.iter().any(|it| !self.gone.contains(it));
+        if self.counts_at_once() && may_answer && !self.has_quorum(&self.operator.members, 1) {
             return self.note(NodeId::ZERO, &Note::Did(Exception::CountsAtOnce.words()));
         }
         let at = self.start_newcomer()?;
@@ -364,6 +366,10 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
             (Outcome::Changed, Some(_)) => self.operator.is_answered = true,
             (Outcome::Refused(Refusal::TooNew), Some(Change::Replace { .. })) => {
                 return self.force_rules();
+            }
+            (Outcome::Refused(Refusal::WouldStop), Some(&Change::AddWrongly(node))) => {
+                self.operator.changes.drain(..2);
+                return self.note(node, &Note::Did("changes that would have stopped the group"));
             }
             // All members that its client knows may have left.
             (Outcome::Refused(Refusal::Unavailable), _) => _ = self.outdated.insert(OPERATOR),
