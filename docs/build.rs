@@ -15,6 +15,7 @@ const APPLICATION: &[Addition] = &[
         "let folder = tempfile::tempdir()?;
          let (addresses, data) = (quorate_docs::free_addresses(3)?, folder.path());",
     ),
+    ("let is_founding =", "let is_founding = true;"),
     ("let (stock, visits) =", "assert_eq!((stock, visits), (9, 1));"),
 ];
 

@@ -167,8 +167,10 @@ part_library() {
     run "$(grep -o 'quorate init --nodes 1[^`]*' "$root/README.md") --port 7491"
     cp "$root/Cargo.lock" . # With these versions, the third-party crates are those that the other parts build.
     unoptimised
+    local arguments="-- found"
     for count in 1 2; do
-        run "cargo run --release"
+        run "cargo run --release $arguments"
+        arguments=""
         [ "$(tail -n 1 "$home/printed")" = "count: $count" ] || fail "the README's example does not print \`count: $count\`"
     done
 }

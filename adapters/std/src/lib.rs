@@ -3,10 +3,12 @@
 //! 1. Implement [`Application`] for your state.
 //! 2. Describe the group with [`GroupSetup`], or read a file with [`ServerConfig::load`].
 //! 3. Pass [`Builder::application`] to [`Node::run`].
-//! 4. Send commands and queries through the handle [`Group`].
+//! 4. Found the group once, with [`Asker::found`](ask::Asker::found) or `quorate found`.
+//! 5. Send commands and queries through the handle [`Group`].
 //!
 //! ```
-//! use quorate_std::{Application, Builder, GroupSetup, Guarantee, Node, Position, application::Hosted};
+//! use quorate_std::{Application, Builder, GroupSetup, Guarantee, Node, Position, application::Hosted, ask::Asker};
+//! use std::time::Duration;
 //!
 //! #[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
 //! struct Sum(u64);
@@ -28,8 +30,9 @@
 //! # let folder = tempfile::tempdir()?;
 //! # let address = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string();
 //! // A group of one. With three members, the same program survives the loss of one.
-//! let config = GroupSetup::new().member(1, address).node(1, folder.path()).build()?;
-//! let node = Node::run(Builder::<Hosted<Sum>>::raft_application(config))?;
+//! let config = GroupSetup::new().member(1, address).node(1, folder.path()).explicit_founding().build()?;
+//! let node = Node::run(Builder::<Hosted<Sum>>::raft_application(config.clone()))?;
+//! Asker::new(None).found(&config, Duration::from_secs(30))?; // Not at later starts.
 //! let group = node.group::<Sum>()?; // Clone it into every thread that needs it.
 //!
 //! group.propose(3)?;

@@ -5,7 +5,7 @@
 
 use quorate_tokio::application::Hosted;
 use quorate_tokio::{
-    Application, Builder, Group, GroupSetup, Guarantee, Node, Position, ServerConfig,
+    Application, Asker, Builder, Group, GroupSetup, Guarantee, Node, Position, ServerConfig,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -43,18 +43,25 @@ impl Application for Store {
 
 type Error = Box<dyn std::error::Error>;
 
+const PATIENCE: Duration = Duration::from_secs(30);
+
 fn main() -> Result<(), Error> {
     let folder = tempfile::tempdir()?;
     let members = free_addresses()?.into_iter();
     let setup = members.fold(GroupSetup::new(), |it, (id, address)| it.member(id, address));
-    let config = |id: u64| setup.node(id, folder.path().join(format!("node-{id}"))).build();
+    let config = |id: u64| {
+        setup.node(id, folder.path().join(format!("node-{id}"))).explicit_founding().build()
+    };
     let mut nodes = BTreeMap::new();
     for id in 1..=3 {
         nodes.insert(id, start(config(id)?)?);
     }
+    // An operator does this once. Nodes with empty folders wait for it, so lost disks found no second group.
+    let tasks = Runtime::new()?;
+    tasks.block_on(Asker::new(None).found(&config(1)?, PATIENCE))?;
 
     // A service clones the handle into its tasks, and writes `group.propose(command).await`.
-    let (group, tasks) = (nodes[&1].1.group(), Runtime::new()?);
+    let group = nodes[&1].1.group();
     let any_node = nodes[&1].1.handle(); // It asks all nodes for their status.
     let propose = |command| tasks.block_on(group.propose(command));
     let set = |value: &str| propose(Command::Set("colour".to_owned(), value.to_owned()));
@@ -115,7 +122,7 @@ fn until<T>(mut found: impl FnMut() -> Option<T>) -> T {
         if let Some(found) = found() {
             return found;
         }
-        assert!(began.elapsed() < Duration::from_secs(30), "waited for 30 s in vain");
+        assert!(began.elapsed() < PATIENCE, "waited for {PATIENCE:?} in vain");
         std::thread::sleep(Duration::from_millis(10));
     }
 }

@@ -3,11 +3,13 @@
 //! 1. Implement [`Application`] for your state.
 //! 2. Describe the group with [`GroupSetup`], or read a file with [`ServerConfig::load`].
 //! 3. Pass [`Builder::application`] to [`Node::run`].
-//! 4. Send commands and queries through the handle [`Group`].
+//! 4. Found the group once, with [`Asker::found`] or `quorate found`.
+//! 5. Send commands and queries through the handle [`Group`].
 //!
 //! ```
-//! use quorate_tokio::{Application, Builder, GroupSetup, Guarantee, Node, Position};
+//! use quorate_tokio::{Application, Asker, Builder, GroupSetup, Guarantee, Node, Position};
 //! use serde::{Deserialize, Serialize};
+//! use std::time::Duration;
 //!
 //! #[derive(Clone, Default, Serialize, Deserialize)]
 //! struct Sum(i64);
@@ -32,8 +34,9 @@
 //! # let folder = tempfile::tempdir()?;
 //! # let address = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string();
 //! // A group of one. With three members, the same program survives the loss of one.
-//! let config = GroupSetup::new().member(1, address).node(1, folder.path()).build()?;
-//! let node = Node::run(Builder::raft_application(config)).await?;
+//! let config = GroupSetup::new().member(1, address).node(1, folder.path()).explicit_founding().build()?;
+//! let node = Node::run(Builder::raft_application(config.clone())).await?;
+//! Asker::new(None).found(&config, Duration::from_secs(30)).await?; // Not at later starts.
 //! let group: quorate_tokio::Group<Sum> = node.group(); // Clone it into every task that needs it.
 //!
 //! assert_eq!(group.propose(5).await?, 5);

@@ -45,6 +45,7 @@ fn run(nodes: &mut Nodes, bytes: u64) -> Result<(), Error> {
     let began = Instant::now();
     let say = |what: &str| println!("{:7.1} s  {what}", began.elapsed().as_secs_f64());
     (1..=2).try_for_each(|id| nodes.start(id))?;
+    nodes.found()?;
     let group = Group::<OnDisk<Store>>::connect(&nodes::setup(nodes.founders()), None)?
         .within(Duration::from_secs(60));
     let term = until(nodes, Nodes::leader)?.term;

@@ -35,7 +35,8 @@ pub(crate) async fn serve(arguments: &[String]) -> Result<(), Error> {
     tracing_subscriber::fmt().with_writer(std::io::stderr).init();
     let id = id.parse()?;
     let group = if id <= 2 { setup([first, second]) } else { GroupSetup::new() };
-    let config = group.node(id, data).listen(listen).advertise(advertise).build()?;
+    let config =
+        group.node(id, data).listen(listen).advertise(advertise).explicit_founding().build()?;
     let build = |config| Builder::database(config, Store::open);
     let node = if id <= 2 {
         Node::run(build(config)).await?
@@ -74,6 +75,11 @@ impl Nodes {
 
     pub(crate) fn founders(&self) -> [&String; 2] {
         [1, 2].map(|id| &self.addresses[&id][0])
+    }
+
+    pub(crate) fn found(&self) -> Result<(), Error> {
+        let config = setup(self.founders()).node(1, self.data(1)).explicit_founding().build()?;
+        Ok(ask::Asker::new(None).found(&config, Duration::from_secs(60))?)
     }
 
     pub(crate) fn data(&self, id: u64) -> PathBuf {

@@ -10,7 +10,8 @@ mod shop;
 use quorate_host::tls::Authority;
 use quorate_tokio::application::Hosted;
 use quorate_tokio::{
-    Builder, Change, Group, GroupSetup, Guarantee, Keys, Mode, NewMember, Node, Role, ServerConfig,
+    Asker, Builder, Change, Group, GroupSetup, Guarantee, Keys, Mode, NewMember, Node, Role,
+    ServerConfig,
 };
 use shop::Command::{Deliver, Sell, Visit};
 use shop::Shop;
@@ -44,11 +45,11 @@ impl Site {
     }
 
     fn config(&self, id: u64) -> Result<ServerConfig> {
-        let node = self.setup.node(id, self.folder.path().join(id.to_string()));
+        let node = self.setup.node(id, self.folder.path().join(id.to_string())).explicit_founding();
         Ok(node.keys(self.keys[&id].clone()).identity(self.authority.node(id)?).build()?)
     }
 
-    /// Starts a node from its data folder. If the folder is empty, the node begins there.
+    /// Starts a node from its data folder. If the folder is empty, the node waits for the founding.
     async fn start(&self, id: u64) -> Result<Node<Hosted<Shop>>> {
         Ok(Node::run(Builder::application(self.config(id)?)).await?)
     }
@@ -84,9 +85,11 @@ async fn story() -> Result<()> {
     for id in 1..=4 {
         nodes.insert(id, site.start(id).await?);
     }
+    let administrator = site.authority.client(Role::Administer)?;
+    Asker::new(Some(administrator.clone())).found(&site.config(1)?, PATIENCE).await?;
 
     // One handle takes all commands. The state machine says which way each one goes.
-    let shop = Group::<Shop>::connect(&site.setup, Some(site.authority.client(Role::Administer)?))?;
+    let shop = Group::<Shop>::connect(&site.setup, Some(administrator))?;
     let shop = shop.signed_by(clerk)?.within(PATIENCE);
     shop.propose(Deliver(tea(), 10)).await?; // Critical: PBFT orders it, so no liar can undo it.
     assert!(shop.propose(Sell(tea())).await?); // Normal: Raft orders it.

@@ -10,7 +10,7 @@ mod second;
 use first::Command::{Deliver, Sell};
 use quorate_tokio::application::Hosted;
 use quorate_tokio::{
-    Builder, Failure, Group, GroupSetup, Guarantee, Node, Recovery, ServerConfig, restore,
+    Asker, Builder, Failure, Group, GroupSetup, Guarantee, Node, Recovery, ServerConfig, restore,
 };
 use second::Command::Refund;
 use std::collections::BTreeMap;
@@ -38,7 +38,11 @@ struct Site {
 
 impl Site {
     fn config(&self, id: u64) -> Result<ServerConfig> {
-        Ok(self.setup.node(id, self.folder.path().join(id.to_string())).build()?)
+        Ok(self
+            .setup
+            .node(id, self.folder.path().join(id.to_string()))
+            .explicit_founding()
+            .build()?)
     }
 
     async fn stop(&mut self, id: u64) -> Result<()> {
@@ -106,6 +110,7 @@ async fn story() -> Result<()> {
     for id in 1..=3 {
         site.restart(id, 1).await?;
     }
+    Asker::new(None).found(&site.config(1)?, PATIENCE).await?;
     let old = Group::<first::Shop>::connect(&site.setup, None)?.within(PATIENCE);
     let new = Group::<second::Shop>::connect(&site.setup, None)?.within(PATIENCE);
 
