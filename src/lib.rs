@@ -77,6 +77,7 @@ pub mod member;
 pub mod membership;
 mod mergeable;
 pub mod node;
+mod pace;
 pub mod pbft;
 pub mod quorum;
 pub mod raft;
@@ -127,6 +128,10 @@ pub mod __private {
 
     pub mod node {
         pub use crate::node::timeout::set_election_timeout;
+    }
+
+    pub mod pace {
+        pub use crate::pace::*;
     }
 
     pub mod wiring {

@@ -1,0 +1,127 @@
+//! The bytes that may be under way to one peer.
+//!
+//! The window follows the delay, as in LEDBAT (RFC 6817). A round trip that is longer than the shortest one shows a queue. That may last for a
+//! fifth of the election timeout, which is the usual interval of heartbeats.
+//!
+//! | the last round trip shows | the window |
+//! |---|---|
+//! | a quarter of that queue, or less | doubles in each round trip. Above the size at which something was lost, it grows by an eighth |
+//! | up to that queue | grows by [`LEAST`], so that all peers behind one link come to equal shares |
+//! | more | shrinks to what the link has delivered in the allowed time |
+//!
+//! A loss halves the window. Nothing else changes it while the sender has less to send than it may.
+//!
+//! **Rejected design:** *reacting to losses alone.* TCP loses nothing, and its buffers hold many seconds of a narrow link.
+
+use crate::limits::MOST;
+use crate::time::{Instant, Span};
+
+/// The first window. It takes 66 ms at 1 Mbit/s.
+const FIRST: u32 = 8 << 10;
+/// The smallest window.
+const LEAST: u32 = 1 << 10;
+/// A message may always have so many bytes, which fill a datagram.
+const SHORT: u32 = 1_280;
+
+/// How many bytes may be under way to one peer.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub struct Window {
+    bytes: u32,
+    /// Up to here the window doubles.
+    threshold: u32,
+    /// What has been delivered since the timed message was sent, while more waited.
+    delivered: u32,
+    /// Whether the last round trip has shown nearly no queue.
+    is_clear: bool,
+    shortest: Span,
+    /// The number of the message whose round trip is measured, and when it was sent. [`u64::MAX`] stands for none.
+    timed: u64,
+    timed_at: Instant,
+}
+
+impl Window {
+    /// For a peer of whose link nothing is known.
+    pub const NEW: Self = Self {
+        bytes: FIRST,
+        threshold: u32::MAX,
+        delivered: 0,
+        is_clear: true,
+        shortest: Span::micros(u64::MAX),
+        timed: u64::MAX,
+        timed_at: Instant::ORIGIN,
+    };
+
+    /// Another message may be sent while fewer bytes than these are under way.
+    #[must_use]
+    #[inline]
+    pub const fn bytes(&self) -> u32 {
+        self.bytes
+    }
+
+    /// The most bytes of one message. Nothing can overtake a message, so it takes only a part of the allowed queue.
+    #[must_use]
+    #[inline]
+    pub fn piece(&self) -> u32 {
+        (self.bytes / 4).max(SHORT)
+    }
+
+    /// A message is sent whose answer will have this number or a higher one. It is timed, unless an earlier one is.
+    pub const fn sent(&mut self, now: Instant, number: u64) {
+        if self.timed == u64::MAX {
+            self.timed = number;
+            self.timed_at = now;
+            self.delivered = 0;
+        }
+    }
+
+    /// The peer has confirmed so many bytes, and more wait to be sent.
+    pub fn delivered(&mut self, bytes: u64) {
+        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
+        self.delivered = self.delivered.saturating_add(bytes);
+        if self.is_clear {
+            // A peer can confirm more than was under way, if another member has sent it.
+            let bytes = bytes.min(self.bytes);
+            self.grow(if self.bytes < self.threshold { bytes } else { bytes / 8 });
+        }
+    }
+
+    /// The peer has answered the message with this number. Returns the round trip, if that ends a measurement.
+    #[inline]
+    pub fn answered(&mut self, now: Instant, number: u64, timeout: Span) -> Option<Span> {
+        (number >= self.timed).then(|| self.measure(now, timeout))
+    }
+
+    #[cold]
+    fn measure(&mut self, now: Instant, timeout: Span) -> Span {
+        let round_trip = now.since(self.timed_at);
+        self.timed = u64::MAX;
+        let is_used = self.delivered > 0;
+        // If this sender has made no queue, the way itself may have become longer.
+        let has_made_queue = is_used && self.bytes > LEAST;
+        self.shortest = if has_made_queue { self.shortest } else { timeout }.min(round_trip);
+        let allowed = timeout.divided(5);
+        let queue = round_trip.minus(self.shortest);
+        self.is_clear = queue <= allowed.divided(4);
+        if is_used && queue <= allowed {
+            self.grow(LEAST);
+        } else if is_used {
+            let time = self.shortest.plus(allowed).times(self.delivered.into());
+            let fitting = time.divided(round_trip.as_micros()).as_micros();
+            self.bytes = u32::try_from(fitting).unwrap_or(u32::MAX).min(self.bytes).max(LEAST);
+        }
+        round_trip
+    }
+
+    fn grow(&mut self, bytes: u32) {
+        self.bytes = self.bytes.saturating_add(bytes).min(MOST.window_bytes.max(FIRST));
+    }
+
+    /// Something was lost. The loss of a first window says nothing of the link, because the peer may have been down.
+    pub fn lost(&mut self) {
+        if self.bytes > FIRST {
+            self.threshold = self.bytes / 2;
+        }
+        self.bytes = (self.bytes / 2).max(LEAST);
+        self.timed = u64::MAX;
+    }
+}
