@@ -179,6 +179,12 @@ pub enum Event {
         /// By how much.
         by: Span,
     },
+    /// A member cannot catch up, because its link or its disk is too slow for the group's load. The entries that it lacks have filled the log,
+    /// so it begins again with a newer state.
+    TooSlow {
+        /// That member.
+        member: Slot,
+    },
 }
 
 impl Event {
@@ -216,6 +222,7 @@ impl Event {
             Self::StatesDiffer { .. } => 28,
             Self::MergeWaits => 29,
             Self::WallClockDiffers { .. } => 30,
+            Self::TooSlow { .. } => 31,
         }
     }
 }

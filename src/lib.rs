@@ -88,6 +88,7 @@ pub mod rules;
 pub mod state_machine;
 mod steady;
 pub mod time;
+mod transfer;
 mod unfit;
 
 pub use event::Event;
@@ -132,6 +133,10 @@ pub mod __private {
 
     pub mod pace {
         pub use crate::pace::*;
+    }
+
+    pub mod transfer {
+        pub use crate::transfer::*;
     }
 
     pub mod wiring {

@@ -4,7 +4,8 @@
 //! that of an opening's end (C15). The group may begin more epochs meanwhile: the member first reaches the end that it set out for.
 //!
 //! - A turn has a fixed length, however slowly its member answers.
-//! - If a turn has brought entries, the next member goes on after them.
+//! - If a turn has brought entries, the next member goes on after them. Once `f + 1` members have had a turn, one that is at least half as
+//!   fast as the fastest of them keeps it.
 //! - If it has brought none, or the digest is wrong, the member begins again. Each attempt begins with another member, and when one
 //!   gives up entries after more than one turn, turns become twice as long. So in the end one correct member has the time to send everything.
 //!
@@ -14,10 +15,9 @@ use super::forged::is_too_new;
 use super::outbox::GroupOutbox;
 use super::point::{HashFunction, Point, digest_of};
 use super::{Checkpoint, Command, Group, Output};
-use crate::bounded::Map;
 use crate::id::{EntryId, Index, Members, Slot, Term};
-use crate::limits::MOST;
 use crate::machine::{Outbox, Refused};
+use crate::quorum;
 use crate::raft::{Log, Raft};
 use crate::replica::Entry;
 use crate::state_machine::StateMachine;
@@ -25,6 +25,8 @@ use crate::time::{Instant, Now, Span};
 
 /// The longest turn, in election timeouts.
 const LONGEST_TURN: u64 = 256;
+/// The shortest turn of a member that keeps it.
+const KEPT_TURN: u64 = 4;
 
 /// A request for the entries up to the end of an opening.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -71,13 +73,11 @@ pub(super) struct Fetcher {
     asked: Slot,
     /// The members that have reported the base, and that no attempt has begun with.
     holders: Members,
-    /// The last request of each member that has learned of an opening before this one holds it.
-    early: Map<Slot, Fetch, { MOST.members }>,
 }
 
 impl Fetcher {
     pub(super) const fn new(me: Slot) -> Self {
-        Self { fetching: None, asked: me, holders: Members::NONE, early: Map::new() }
+        Self { fetching: None, asked: me, holders: Members::NONE }
     }
 
     /// When to ask again. None unless the member is fetching.
@@ -138,8 +138,10 @@ impl Fetcher {
             after,
             has_entries: false,
             is_continued: false,
-            turn_ends: now.mono,
-            is_answered: false,
+            turn: Turn { began: now.mono, ends: now.mono, after: after.index },
+            sources: 0,
+            best_rate: 0,
+            has_seen_gap: false,
         }
     }
 }
@@ -175,7 +177,7 @@ impl Fetching {
 
     /// Waits for the answer to a request, but not beyond the end of the turn.
     fn wait_for_entries(&mut self, now: Now, timeout: Span, transfer: Transfer) {
-        self.retry_at = now.mono.after(timeout).min(transfer.turn_ends);
+        self.retry_at = now.mono.after(timeout).min(transfer.turn.ends);
         self.transfer = Some(transfer);
     }
 
@@ -215,9 +217,20 @@ struct Transfer {
     has_entries: bool,
     /// Whether an earlier turn has brought entries.
     is_continued: bool,
-    /// When the present turn ends, and whether it has brought entries.
-    turn_ends: Instant,
-    is_answered: bool,
+    turn: Turn,
+    /// How many members have had a turn before this one, and about how many entries the fastest has sent in a thousand seconds.
+    sources: usize,
+    best_rate: u64,
+    /// Whether the member has asked again for the entries after its last one, because later ones have come.
+    has_seen_gap: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+struct Turn {
+    began: Instant,
+    ends: Instant,
+    /// The last entry that the member had when the turn began.
+    after: Index,
 }
 
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
@@ -234,6 +247,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub fn state_at(&self, checkpoint: &Checkpoint) -> Option<&[u8]> {
         let stored = self.replica.stored_bytes();
         stored.filter(|it| it.0.boundary == checkpoint.at.entry).map(|it| it.1)
+    }
+
+    /// The last entry that this member has fetched, if it is the turn of this source.
+    pub(crate) fn fetched_from(&self, source: Slot) -> Option<Index> {
+        self.fetcher.transfer().filter(|it| it.from == source).map(|it| it.after.index)
     }
 
     /// The certified point at which this member's log begins, if the charter still knows it.
@@ -274,9 +292,37 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         out: &mut GroupOutbox<'_, X>,
     ) {
         let timeout = self.election_timeout();
-        let turn_ends = now.mono.after(timeout.times(self.fetching(now).turn));
-        let is_continued = transfer.has_entries;
-        self.ask(now, Transfer { turn_ends, is_continued, is_answered: false, ..transfer }, out);
+        let ends = now.mono.after(timeout.times(self.fetching(now).turn));
+        let turn = Turn { began: now.mono, ends, after: transfer.after.index };
+        self.ask(now, Transfer { turn, is_continued: transfer.has_entries, ..transfer }, out);
+    }
+
+    /// A turn has brought entries. Each change of the source wastes what is under way, and the next one begins slowly.
+    fn end_turn<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        it: Transfer,
+        out: &mut GroupOutbox<'_, X>,
+    ) {
+        let sources = self.decided.sources(self.me());
+        let entries = it.after.index.above(it.turn.after).saturating_mul(1_000);
+        let rate =
+            Span::secs(entries).divided(now.mono.since(it.turn.began).as_micros()).as_micros();
+        if it.sources < quorum::liars(sources.len().saturating_add(1)) || rate < it.best_rate / 2 {
+            let next = Transfer {
+                from: next_of(sources, it.from),
+                sources: it.sources.saturating_add(1),
+                best_rate: rate.max(it.best_rate.saturating_sub(it.best_rate / 8)),
+                ..it
+            };
+            return self.begin_turn(now, next, out);
+        }
+        // Another request now would tell the source of a loss. The turn has time for some later ones.
+        let timeout = self.election_timeout();
+        let ends = now.mono.after(timeout.times(self.fetching(now).turn.max(KEPT_TURN)));
+        let turn = Turn { began: now.mono, ends, after: it.after.index };
+        let kept = Transfer { turn, is_continued: true, best_rate: rate.max(it.best_rate), ..it };
+        self.fetching(now).wait_for_entries(now, timeout, kept);
     }
 
     fn ask<X: Outbox<Output> + ?Sized>(
@@ -298,11 +344,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
         match self.fetcher.transfer() {
-            Some(it) if now.mono < it.turn_ends => self.ask(now, it, out),
-            Some(it) if it.is_answered => {
-                let from = next_of(self.decided.sources(self.me()), it.from);
-                self.begin_turn(now, Transfer { from, ..it }, out);
-            }
+            Some(it) if now.mono < it.turn.ends => self.ask(now, it, out),
+            Some(it) if it.after.index > it.turn.after => self.end_turn(now, it, out),
             Some(it) => return self.begin_again(now, it.has_entries, out),
             None => return self.install(now, out),
         }
@@ -345,62 +388,6 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         }
     }
 
-    /// The last epoch whose opening this member has.
-    fn certified_epoch(&self) -> u32 {
-        self.certified.end().map_or(0, |it| it.entry.term.epoch())
-    }
-
-    /// Answers a request, now or with the next opening. Under load a member often lacks the last entries of an epoch, and would otherwise
-    /// wait for an election timeout whenever it learns of the opening first.
-    pub(super) fn hear_fetch<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        from: Slot,
-        request: Fetch,
-        out: &mut GroupOutbox<'_, X>,
-    ) {
-        let is_early = request.epoch > self.certified_epoch()
-            && self.certified.end().is_some_and(|it| it.entry.index <= request.after.index);
-        if is_early && self.decided.sources(self.me()).contains(from) {
-            // There is room for each slot that a member can have.
-            let _ = self.fetcher.early.insert(from, request);
-        } else {
-            self.send_segment(from, request, out);
-        }
-    }
-
-    pub(super) fn answer_early_fetches<X: Outbox<Output> + ?Sized>(
-        &mut self,
-        out: &mut GroupOutbox<'_, X>,
-    ) {
-        let due = self.fetcher.early.iter().filter(|it| it.1.epoch <= self.certified_epoch());
-        for to in due.map(|it| *it.0).collect::<Members>().iter() {
-            if let Some(request) = self.fetcher.early.remove(&to) {
-                self.send_segment(to, request, out);
-            }
-        }
-    }
-
-    /// Answers a request with the next certified entries of one term. An opening has a term of its own, so they do not go beyond
-    /// the end of any opening.
-    fn send_segment<X: Outbox<Output> + ?Sized>(
-        &self,
-        to: Slot,
-        request: Fetch,
-        out: &mut GroupOutbox<'_, X>,
-    ) {
-        let Fetch { epoch, after } = request;
-        let log = self.replica.raft().log();
-        let end = self.certified.end().map_or(Index::ZERO, |it| it.entry.index);
-        if !log.contains(after) || after.index >= end {
-            return;
-        }
-        let Some(run) = log.run_at(after.index.next()) else { return };
-        let last = self.replica.last_that_fits(after.index.next(), run.last.min(end));
-        let Ok(count) = u32::try_from(last.above(after.index)) else { return };
-        let segment = Segment { epoch, after, term: run.term, count };
-        out.out.push(Output::Segment { to, segment });
-    }
-
     pub(super) fn receive_segment<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
@@ -409,6 +396,13 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
         let Some(transfer) = self.fetcher.transfer() else { return Ok(()) };
+        if from == transfer.from
+            && segment.after.index > transfer.after.index
+            && !transfer.has_seen_gap
+        {
+            self.ask(now, Transfer { has_seen_gap: true, ..transfer }, out);
+            return Ok(());
+        }
         let goal = transfer.goal;
         let is_wanted = from == transfer.from
             && segment.after == transfer.after
@@ -438,7 +432,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         } else if after.index < goal.entry.index {
             self.ask(
                 now,
-                Transfer { after, has_entries: true, is_answered: true, ..transfer },
+                Transfer { after, has_entries: true, has_seen_gap: false, ..transfer },
                 out,
             );
         } else if self.has_point(&goal) {

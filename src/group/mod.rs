@@ -104,6 +104,7 @@ mod reading;
 mod room;
 mod schedule;
 mod seats;
+mod serving;
 mod step;
 mod time;
 pub(crate) mod wiring;
@@ -218,6 +219,7 @@ pub struct Group<S: StateMachine, H> {
     decided: Decided<S::Command>,
     certified: CertifiedLog,
     fetcher: Fetcher,
+    serving: serving::Serving,
     snapshots: Snapshots,
     proposals: Proposals,
     epoch: Epoch,
@@ -269,6 +271,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(crate) fn reseat(&mut self, raft: crate::raft::Raft) -> Result<(), ConfigError> {
         self.decided = Decided::first(raft.config().voters);
         self.fetcher = Fetcher::new(raft.config().me);
+        self.serving = serving::Serving::NONE;
         self.replica.reseat(raft);
         self.founded.clear();
         self.found()
@@ -313,6 +316,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             decided: Decided::first(members),
             certified: CertifiedLog::UNKNOWN,
             fetcher: Fetcher::new(me),
+            serving: serving::Serving::NONE,
             snapshots: Snapshots::NONE,
             proposals: Proposals::new(),
             epoch: Epoch::FIRST,
@@ -425,7 +429,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.replica.raft().config().me
     }
 
-    const fn election_timeout(&self) -> Span {
+    pub(crate) fn take_wish_to_send(&mut self) -> bool {
+        self.replica.take_wish_to_send()
+    }
+
+    pub(crate) const fn election_timeout(&self) -> Span {
         self.replica.raft().config().election_timeout
     }
 }

@@ -44,7 +44,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
             (&Input::Newcomer(node), _) => self.welcome(node),
             (&Input::Certify { epoch }, _) => self.want_state(epoch),
             (&Input::HeldBack { from, word }, _) => self.hear_older_program(now, from, word, out),
-            (&Input::Fetch { from, request }, _) => self.hear_fetch(from, request, out),
+            (&Input::Fetch { from, request }, _) => self.hear_fetch(now, from, request, out),
             (&Input::Segment { from, segment, entries }, Mode::Behind) => {
                 self.receive_segment(now, from, (segment, entries), out)?;
             }
@@ -188,7 +188,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         } else if self.fetcher.retry_at().is_none_or(|at| at <= now.mono) {
             self.fetch_state(now, out);
         }
-        self.answer_early_fetches(out);
+        self.answer_early_fetches(now, out);
         self.take_checkpoint(out);
         self.certified.hash::<S, H>(&self.replica);
         self.watch_time(now, out);

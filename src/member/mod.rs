@@ -80,6 +80,7 @@ macro_rules! encoding {
 
 pub mod client;
 mod config;
+mod early;
 mod encoded;
 mod founding;
 mod frames;
@@ -141,6 +142,7 @@ pub struct Member<M> {
     founding: Founding,
     journal: Journal,
     tickets: Tickets,
+    early: early::Early,
     waiting: Waiting,
     /// What the host was told last.
     status: Status,
@@ -218,6 +220,7 @@ impl<M: Mode> Member<M> {
             mode: M::assemble(&own, seed, encoded::Encoded::new(state)),
             journal: Journal::new(&own, found),
             tickets: Tickets::new(own.run.number),
+            early: early::Early::NONE,
             own,
             now: now.mono,
             founding: Founding::BEGUN,

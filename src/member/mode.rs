@@ -218,6 +218,7 @@ pub(super) struct Context<'a> {
     pub(super) out: &'a mut dyn FnMut(Output),
     /// Whether the step cannot be completed. Nothing leaves the member from then on, so no further seal covers the step's records.
     pub(super) has_halted: bool,
+    pub(super) order: super::early::Order,
 }
 
 impl Context<'_> {

@@ -1,5 +1,6 @@
 //! A step of a member.
 
+use super::early::{Early, Order};
 use super::encoded::Command;
 use super::founding::{self, Founding};
 use super::frames::{Fragment, Head};
@@ -43,6 +44,7 @@ impl<M: Mode> Machine for Member<M> {
                     .deadline()
                     .into_iter()
                     .chain(gives_up_at)
+                    .chain(self.early.deadline())
                     .chain(self.founding.deadline())
                     .min()
             }
@@ -62,7 +64,7 @@ impl<M: Mode> Member<M> {
         input: Input<'_>,
         out: &mut dyn FnMut(Output),
     ) -> Result<(), Refused> {
-        let Self { mode, own, founding, journal, tickets, waiting, status, .. } = self;
+        let Self { mode, own, founding, journal, tickets, early, waiting, status, .. } = self;
         let cx = &mut Context {
             now: Now { mono: now.mono.max(self.now), ..now },
             own,
@@ -70,6 +72,7 @@ impl<M: Mode> Member<M> {
             waiting,
             out,
             has_halted: false,
+            order: Order::MustTake,
         };
         if cx.journal.is_closing() {
             return await_last_sync(mode, status, input, cx);
@@ -91,7 +94,7 @@ impl<M: Mode> Member<M> {
             // The senders repeat what arrives too early.
             (Input::Tick, _) | (_, Status::Starting) => {}
             (Input::Frame { from, bytes }, _) => {
-                if receive(mode, founding, (from, bytes), cx).is_err() {
+                if receive(mode, founding, early, (from, bytes), cx).is_err() {
                     cx.event(Event::Unheeded { from, why: Ignored::Malformed });
                 }
             }
@@ -100,6 +103,9 @@ impl<M: Mode> Member<M> {
                     cx.event(Event::Ignored { from: crate::pbft::CLIENT, why: Ignored::Malformed });
                 }
             }
+        }
+        if early.deadline().is_some() && mode.why_unusable().is_none() {
+            early.release(mode, cx);
         }
         self.now = cx.now.mono;
         founding.settle(cx);
@@ -201,6 +207,7 @@ fn step_down(mode: &mut impl Mode, cx: &mut Context<'_>) {
 fn receive(
     mode: &mut impl Mode,
     founding: &mut Founding,
+    early: &mut Early,
     (from, mut bytes): (NodeId, &[u8]),
     cx: &mut Context<'_>,
 ) -> Result<(), Malformed> {
@@ -212,7 +219,7 @@ fn receive(
         _ if head.group != cx.own.group => cx.output(Output::Foreign(from)),
         _ if from == cx.own.node || bytes.len() > cx.own.config.frame => return Err(Malformed),
         _ if !founding.has_begun() => founding.note_begun(from, cx),
-        None => _ = mode.hear((from, head.run), bytes, cx)?,
+        None => early.hear(mode, (from, head.run), bytes, cx)?,
         Some(fragment) => receive_fragment(mode, (from, head.run), (fragment, bytes), cx)?,
     }
     Ok(())

@@ -78,7 +78,7 @@ fn send(bytes: u64, window: &mut Window, link: &Link) -> Transfer {
         }
         let (arrival, end) = answers.pop_front().unwrap();
         now = arrival;
-        window.delivered(end - confirmed);
+        window.delivered(now, end - confirmed, link.timeout);
         window.answered(now, end, link.timeout);
         confirmed = end;
     }
@@ -93,7 +93,7 @@ fn a_window_fills_every_link_and_leaves_room_for_heartbeats() {
             let link =
                 Link { rate, round_trip: Span::millis(round_trip), timeout: Span::millis(timeout) };
             let it = send(10_000_000, &mut { Window::NEW }, &link);
-            let needed = Span::secs(12_000_000).divided(rate).plus(link.round_trip.times(14));
+            let needed = Span::secs(12_000_000).divided(rate).plus(link.round_trip.times(15));
             assert!(it.time < needed, "{:?} at {rate} B/s and {round_trip} ms", it.time);
             assert!(it.queue < link.timeout, "{:?} at {rate} B/s and {round_trip} ms", it.queue);
         }

@@ -9,19 +9,23 @@
 //! | up to that queue | grows by [`LEAST`], so that all peers behind one link come to equal shares |
 //! | more | shrinks to what the link has delivered in the allowed time |
 //!
-//! A loss halves the window. Nothing else changes it while the sender has less to send than it may.
+//! A loss halves a window that has grown. Nothing else changes it while the sender has less to send than it may.
 //!
 //! **Rejected design:** *reacting to losses alone.* TCP loses nothing, and its buffers hold many seconds of a narrow link.
 
 use crate::limits::MOST;
 use crate::time::{Instant, Span};
 
-/// The first window. It takes 66 ms at 1 Mbit/s.
-const FIRST: u32 = 8 << 10;
+/// The first window. It takes 33 ms at 1 Mbit/s.
+const FIRST: u32 = 4 << 10;
+/// So many bytes fit every queue.
+const FITTING: u32 = 8 << 10;
 /// The smallest window.
 const LEAST: u32 = 1 << 10;
-/// A message may always have so many bytes, which fill a datagram.
-const SHORT: u32 = 1_280;
+
+const fn allowed_queue(timeout: Span) -> Span {
+    timeout.divided(5)
+}
 
 /// How many bytes may be under way to one peer.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -40,6 +44,9 @@ pub struct Window {
 }
 
 impl Window {
+    /// A message may always have so many bytes, which fill a datagram.
+    pub const SHORT: u32 = 1_280;
+
     /// For a peer of whose link nothing is known.
     pub const NEW: Self = Self {
         bytes: FIRST,
@@ -62,7 +69,7 @@ impl Window {
     #[must_use]
     #[inline]
     pub fn piece(&self) -> u32 {
-        (self.bytes / 4).max(SHORT)
+        (self.bytes / 4).max(Self::SHORT)
     }
 
     /// A message is sent whose answer will have this number or a higher one. It is timed, unless an earlier one is.
@@ -75,10 +82,12 @@ impl Window {
     }
 
     /// The peer has confirmed so many bytes, and more wait to be sent.
-    pub fn delivered(&mut self, bytes: u64) {
+    pub fn delivered(&mut self, now: Instant, bytes: u64, timeout: Span) {
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
         self.delivered = self.delivered.saturating_add(bytes);
-        if self.is_clear {
+        // The timed message shows a queue as soon as it is late.
+        let waited = if self.timed == u64::MAX { Span::ZERO } else { now.since(self.timed_at) };
+        if self.is_clear && self.is_short(waited, timeout) {
             // A peer can confirm more than was under way, if another member has sent it.
             let bytes = bytes.min(self.bytes);
             self.grow(if self.bytes < self.threshold { bytes } else { bytes / 8 });
@@ -99,12 +108,14 @@ impl Window {
         // If this sender has made no queue, the way itself may have become longer.
         let has_made_queue = is_used && self.bytes > LEAST;
         self.shortest = if has_made_queue { self.shortest } else { timeout }.min(round_trip);
-        let allowed = timeout.divided(5);
+        let allowed = allowed_queue(timeout);
         let queue = round_trip.minus(self.shortest);
-        self.is_clear = queue <= allowed.divided(4);
-        if is_used && queue <= allowed {
+        self.is_clear = self.is_short(round_trip, timeout);
+        if !is_used {
+            self.threshold = u32::MAX;
+        } else if queue <= allowed {
             self.grow(LEAST);
-        } else if is_used {
+        } else {
             let time = self.shortest.plus(allowed).times(self.delivered.into());
             let fitting = time.divided(round_trip.as_micros()).as_micros();
             self.bytes = u32::try_from(fitting).unwrap_or(u32::MAX).min(self.bytes).max(LEAST);
@@ -112,16 +123,21 @@ impl Window {
         round_trip
     }
 
+    fn is_short(&self, round_trip: Span, timeout: Span) -> bool {
+        round_trip.minus(self.shortest) <= allowed_queue(timeout).divided(4)
+    }
+
     fn grow(&mut self, bytes: u32) {
         self.bytes = self.bytes.saturating_add(bytes).min(MOST.window_bytes.max(FIRST));
     }
 
-    /// Something was lost. The loss of a first window says nothing of the link, because the peer may have been down.
+    /// Something was lost. If the window fits every queue, that has another reason: noise, a datagram that has overtaken another one, or a
+    /// peer that was down.
     pub fn lost(&mut self) {
-        if self.bytes > FIRST {
-            self.threshold = self.bytes / 2;
+        if self.bytes > FITTING {
+            self.bytes = (self.bytes / 2).max(FITTING);
+            self.threshold = self.bytes;
         }
-        self.bytes = (self.bytes / 2).max(LEAST);
         self.timed = u64::MAX;
     }
 }

@@ -13,6 +13,7 @@ use super::{Config, Raft, Role};
 use crate::bounded::List;
 use crate::id::{Index, Members, Slot};
 use crate::limits;
+use crate::pace::Window;
 use crate::time::{Instant, Span};
 
 /// What the leader knows about one follower.
@@ -33,6 +34,8 @@ pub(super) struct Progress {
     /// The newest round that the follower answered, and when its last message arrived.
     pub(super) round_heard: u64,
     pub(super) heard: Instant,
+    /// The bytes that may be under way. The rounds of heartbeats measure the link, because their answers wait for no disk.
+    pub(super) window: Window,
     /// The snapshot transfer to the follower, if there is one.
     pub(super) sending: Option<super::snapshot::Sending>,
     /// A read of the follower that waits for a round.
@@ -87,6 +90,8 @@ pub(super) struct Leadership {
     pub(super) quiesced: bool,
     /// While it is: the followers whose answers to the last round are still on their way.
     pub(super) late: Members,
+    /// Whether the last step has left entries or chunks that a follower's window has room for.
+    pub(super) can_send_more: bool,
     /// The leadership transfer in progress.
     pub(super) transfer: Option<Transfer>,
     /// The progress by slot. Entries for slots that are not followers are unused.
@@ -106,6 +111,7 @@ impl Leadership {
             lease: Lease::none(),
             quiesced: false,
             late: Members::NONE,
+            can_send_more: false,
             transfer: None,
             peers: List::new(),
         };
@@ -125,6 +131,7 @@ impl Leadership {
             round_sent: 0,
             round_heard: 0,
             heard: now,
+            window: Window::NEW,
             sending: None,
             read_request: None,
             catch_up_end: next,
@@ -168,23 +175,29 @@ impl Leadership {
         self.peers.iter_mut().for_each(|peer| (peer.heard, peer.catch_up_began) = (now, now));
     }
 
-    /// The same, and ends the read lease.
+    /// The same, and forgets the read lease and what was measured.
     pub(super) fn without_time(&mut self, now: Instant, heartbeat: Span) {
         self.restart_waits(now, heartbeat);
         self.lease.end();
+        self.can_send_more = false;
+        self.peers.iter_mut().for_each(|peer| peer.window = Window::NEW);
     }
 
-    /// Begins a round if a heartbeat is due. Campaign requests and snapshot chunks without a reply may then
-    /// be sent again.
-    pub(super) fn heartbeat_if_due(&mut self, now: Instant, heartbeat: Span) {
+    /// Begins a round if a heartbeat is due. Campaign requests without a reply may then be sent again.
+    pub(super) fn heartbeat_if_due(&mut self, now: Instant, config: &Config) {
         if now < self.next_heartbeat {
             return;
         }
-        self.next_heartbeat = now.after(heartbeat);
+        self.next_heartbeat = now.after(config.heartbeat);
         self.next_round(now);
         self.transfer.iter_mut().for_each(|transfer| transfer.requested = false);
-        for sending in self.peers.iter_mut().filter_map(|peer| peer.sending.as_mut()) {
-            sending.resend();
+        for peer in self.peers.iter_mut() {
+            // A silent follower may return behind another link.
+            if now.since(peer.heard) > config.election_timeout {
+                peer.window = Window::NEW;
+            }
+            peer.window.sent(now, self.round);
+            peer.sending.iter_mut().for_each(|it| it.heartbeat(self.round));
         }
     }
 
@@ -267,14 +280,6 @@ impl Leadership {
         self.peers.get(slot.position()).is_some_and(is_near)
     }
 
-    /// Whether one of these members has received at least so many bytes of a snapshot, and was heard within `timeout`.
-    pub(super) fn is_sending(&self, to: Members, least: u32, now: Instant, timeout: Span) -> bool {
-        let is_sent = |peer: &Progress| {
-            peer.sending.is_some_and(|it| it.offset() >= least) && now.since(peer.heard) < timeout
-        };
-        to.iter().any(|slot| self.peers.get(slot.position()).is_some_and(is_sent))
-    }
-
     /// When a quorum last answered. This member itself counts as answering now.
     pub(super) fn quorum_heard(&self, quorums: Quorums<'_>, me: Slot, now: Instant) -> Instant {
         let heard = |slot: Slot| match self.peers.get(slot.position()) {
@@ -319,13 +324,6 @@ impl Raft {
 }
 
 impl Progress {
-    /// Records how much of a snapshot the follower has received.
-    pub(super) fn received(&mut self, digest: u64, received: u32) {
-        if let Some(sending) = &mut self.sending {
-            sending.received(digest, received);
-        }
-    }
-
     /// Begins the next catch-up round, up to `last`, if the follower has received the entries of the previous
     /// one.
     pub(super) fn update_catch_up(&mut self, last: Index, now: Instant, timeout: Span) {

@@ -154,14 +154,14 @@ impl Raft {
             Input::Suspect(slot) if self.leader() != Some(*slot) => return,
             _ => {}
         }
-        let (now, heartbeat) = (self.now, self.config.heartbeat);
+        let now = self.now;
         let (receivers, next) = (self.log_receivers(), self.log.last().index.next());
         match &mut self.role {
             Role::Leader(leading) => {
                 leading.quiesced = false;
                 leading.track(receivers, now, next);
                 leading.restart_waits(now, crate::time::Span::ZERO);
-                leading.heartbeat_if_due(now, heartbeat);
+                leading.heartbeat_if_due(now, &self.config);
             }
             Role::Follower(following) => {
                 following.quiesced = false;

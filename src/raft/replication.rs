@@ -2,14 +2,16 @@
 //! 3.6).
 //!
 //! Entries are not retransmitted on a timer. After a lost message, the follower rejects the next one, at the
-//! latest the next heartbeat, and the leader sends the missing entries again.
+//! latest the next heartbeat, and the leader sends the missing entries again. The follower's [window](crate::pace) bounds the bytes under way.
 
 use super::byzantine::{Liars, Quorums};
 use super::leadership::Progress;
+use super::snapshot::Sending;
 use super::{Message, Output, Raft, Role, Snapshot};
 use crate::event::{Event, Ignored};
 use crate::id::{EntryId, Index, Members, Slot, Term};
 use crate::machine::Outbox;
+use core::ops::Range;
 
 impl Raft {
     /// Records a message from a follower of this leader, and returns the follower's progress. None if the
@@ -27,7 +29,10 @@ impl Raft {
             Role::Leader(leading) if term == self.term && round <= leading.round => {
                 let peer = leading.peers.get_mut(from.position())?;
                 peer.heard = self.now;
-                peer.round_heard = peer.round_heard.max(round);
+                if round > peer.round_heard {
+                    peer.round_heard = round;
+                    peer.window.answered(self.now, round, self.config.election_timeout);
+                }
                 Some(peer)
             }
             _ => {
@@ -55,6 +60,10 @@ impl Raft {
             return None;
         }
         if matched > peer.matched {
+            if peer.next <= last && !peer.probing {
+                let bytes = weight(peer.matched, matched.above(peer.matched), out);
+                peer.window.delivered(now, bytes, timeout);
+            }
             (peer.matched, peer.matched_in) = (matched, round);
         }
         if matched >= start {
@@ -96,6 +105,9 @@ impl Raft {
         if peer.probing && rejected.next() != peer.next {
             out.event(Event::Ignored { from, why: Ignored::Stale });
             return None;
+        }
+        if !peer.probing {
+            peer.window.lost();
         }
         peer.next = next.min(rejected).max(peer.matched.next());
         (peer.probing, peer.waiting) = (true, false);
@@ -160,7 +172,18 @@ impl Raft {
 
     #[inline(never)]
     fn send_second<X: Outbox<Output> + ?Sized>(&mut self, behind: Members, out: &mut X) {
-        self.send_next(self.lacking(behind, out), out);
+        let behind = self.send_next(self.lacking(behind, out), out);
+        let can_send_more = !self.lacking(behind, out).is_empty();
+        if let Role::Leader(leading) = &mut self.role {
+            leading.can_send_more = can_send_more;
+        }
+    }
+
+    /// Whether a tick would send more now. A host with short messages ticks until it would not, because one acknowledgement may cover many
+    /// of them.
+    pub(crate) fn take_wish_to_send(&mut self) -> bool {
+        let Role::Leader(leading) = &mut self.role else { return false };
+        core::mem::take(&mut leading.can_send_more)
     }
 
     /// Sends one message to each of these followers. Returns those that may need another.
@@ -199,7 +222,8 @@ impl Raft {
             return false;
         };
         let last = self.log.last().index;
-        let pace = |peer: &Progress| (peer.probing, peer.waiting, peer.round_sent);
+        let pace =
+            |peer: &Progress| (peer.probing, peer.waiting, peer.round_sent, peer.window.bytes());
         let have_all = a.next > last && b.next > last;
         have_all
             || (a.next, a.matched) == (b.next, b.matched)
@@ -240,7 +264,7 @@ impl Raft {
             return self.commit == last && peer.commit_sent < self.commit && !self.may_defer(peer);
         }
         if let Some(snapshot) = self.snapshot.filter(|_| peer.next <= self.log.start().index) {
-            return peer.sending.is_none_or(|sending| sending.is_due(&snapshot));
+            return !self.next_chunk(peer, &snapshot).is_empty();
         }
         if peer.probing { !peer.waiting } else { self.free_window(peer, out) > 0 }
     }
@@ -256,27 +280,31 @@ impl Raft {
     #[inline]
     fn free_window<X: Outbox<Output> + ?Sized>(&self, peer: &Progress, out: &X) -> u64 {
         let (limits, under_way) = (&self.config.limits, peer.next.previous().above(peer.matched));
-        if under_way > 0
-            && self.weight(peer.matched, under_way, out) >= u64::from(limits.window_bytes)
-        {
+        let most = peer.window.bytes().min(limits.window_bytes);
+        if under_way > 0 && weight(peer.matched, under_way, out) >= u64::from(most) {
             return 0;
         }
         (limits.window as u64).saturating_sub(under_way)
     }
 
-    /// The bytes of `count` entries after `before`. The outbox knows them.
-    fn weight<X: Outbox<Output> + ?Sized>(&self, before: Index, count: u64, out: &X) -> u64 {
-        let (term, entries, commit, round) = (self.term, self.term, Index::ZERO, 0);
-        let prev = EntryId::new(term, before);
-        let count = u32::try_from(count).unwrap_or(u32::MAX);
-        let message = Message::Append { term, prev, entries, count, commit, round };
-        out.weight(&Output::Send { to: Members::NONE, message })
+    #[cold]
+    fn next_chunk(&self, peer: &Progress, snapshot: &Snapshot) -> Range<u32> {
+        Sending::of(peer.sending, snapshot).next_chunk(
+            snapshot.size,
+            &peer.window,
+            &self.config.limits,
+        )
     }
 
-    /// How many of `count` entries fit into one message: at least one.
-    fn fitting_count<X: Outbox<Output> + ?Sized>(&self, before: Index, count: u64, out: &X) -> u64 {
-        let fits =
-            |count| self.weight(before, count, out) <= u64::from(self.config.limits.batch_bytes);
+    /// How many of the next `count` entries fit into one message to a follower: at least one.
+    fn fitting_count<X: Outbox<Output> + ?Sized>(
+        &self,
+        peer: &Progress,
+        count: u64,
+        out: &X,
+    ) -> u64 {
+        let most = || peer.window.piece().min(self.config.limits.batch_bytes);
+        let fits = |count| weight(peer.next.previous(), count, out) <= u64::from(most());
         if count <= 1 || fits(count) {
             return count;
         }
@@ -304,9 +332,8 @@ impl Raft {
         let index = peer.next.previous();
         let before = self.log.term_at(index);
         if let (None, Some(snapshot)) = (before, self.snapshot) {
-            let chunk = self.config.limits.chunk;
-            let (offset, length) =
-                super::snapshot::Sending::next_chunk(peer.sending, &snapshot, chunk);
+            let Range { start: offset, end } = self.next_chunk(peer, &snapshot);
+            let length = end.saturating_sub(offset);
             let Snapshot { boundary, digest, size } = snapshot;
             return Some(Message::Chunk { term, boundary, digest, size, offset, length, round });
         }
@@ -334,7 +361,7 @@ impl Raft {
             Some(change) => there.min(change.at.previous().above(index)),
             None => there,
         };
-        let count = self.fitting_count(index, there.min(most), out);
+        let count = self.fitting_count(peer, there.min(most), out);
         let count = u32::try_from(count).unwrap_or(u32::MAX);
         Some(Message::Append { term, prev, entries, count, commit, round })
     }
@@ -362,6 +389,17 @@ impl Raft {
     }
 }
 
+/// The bytes of `count` entries after `before`. The outbox knows them by their indices.
+#[inline]
+fn weight<X: Outbox<Output> + ?Sized>(before: Index, count: u64, out: &X) -> u64 {
+    let term = Term::ZERO;
+    let prev = EntryId::new(term, before);
+    let count = u32::try_from(count).unwrap_or(u32::MAX);
+    let message =
+        Message::Append { term, prev, entries: term, count, commit: Index::ZERO, round: 0 };
+    out.weight(&Output::Send { to: Members::NONE, message })
+}
+
 impl Progress {
     #[inline]
     fn entries_sent(&mut self, count: u32) {
@@ -377,8 +415,8 @@ impl Progress {
     fn other_sent(&mut self, message: &Message, snapshot: Option<&Snapshot>) {
         match (message, snapshot) {
             (Message::Configure { .. }, _) => self.entries_sent(1),
-            (Message::Chunk { .. }, Some(snapshot)) => {
-                self.sending = Some(super::snapshot::Sending::after(self.sending, snapshot));
+            (Message::Chunk { length, .. }, Some(snapshot)) => {
+                self.sending = Some(Sending::of(self.sending, snapshot).after(*length));
             }
             _ => {}
         }

@@ -1,17 +1,21 @@
 //! Snapshots and log compaction (dissertation, chapter 5).
 //!
 //! When a snapshot of its own state is durable, a member compacts its log. A leader sends that snapshot to a
-//! follower that needs compacted entries. It sends one chunk at a time, and the follower replies how many
-//! bytes it has. A transfer is identified by the snapshot alone. So it continues where it stopped, even under
+//! follower that needs compacted entries. It sends the chunks that fit the follower's [window](crate::pace), and the follower replies how many
+//! bytes it has. It repeats a chunk only when the reply to a later heartbeat shows that it is lost. A transfer is identified by the snapshot alone. So it continues where it stopped, even under
 //! another leader if that has the same snapshot.
 //!
 //! A received snapshot replaces the log only when it is durable, only on a follower, and only if the log does
 //! not contain the snapshot's last entry. Otherwise acknowledged entries after the snapshot could be lost.
 
+use super::leadership::Progress;
 use super::{Base, Message, Output, Raft, Role, Snapshot};
 use crate::event::{Event, Ignored, Stopped};
-use crate::id::{Slot, Term};
+use crate::id::{Index, Members, Slot, Term};
+use crate::limits::Limits;
 use crate::machine::Outbox;
+use crate::pace::Window;
+use core::ops::Range;
 
 /// A snapshot that this member is receiving.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -26,52 +30,59 @@ pub struct Incoming {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Sending {
     digest: u64,
-    /// The number of bytes that the follower has received.
+    /// The number of bytes that the follower has received, and of those that were sent.
     received: u32,
-    /// A chunk was sent, and the follower has not replied yet.
-    waiting: bool,
+    sent: u32,
+    motion: Motion,
+}
+
+/// Whether the follower gets more bytes.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+enum Motion {
+    Moving,
+    /// It has got none since the last heartbeat.
+    Still,
+    /// It has got none between two heartbeats. What it lacks when it answers this round is lost, because the round was sent after it.
+    Asked(u64),
 }
 
 impl Sending {
-    /// Whether a chunk of this snapshot should be sent now.
-    pub(super) const fn is_due(self, snapshot: &Snapshot) -> bool {
-        self.digest != snapshot.digest || (!self.waiting && self.received < snapshot.size)
+    /// The transfer of this snapshot, which may be a new one.
+    pub(super) fn of(sending: Option<Self>, snapshot: &Snapshot) -> Self {
+        let digest = snapshot.digest;
+        let new = Self { digest, received: 0, sent: 0, motion: Motion::Moving };
+        sending.filter(|it| it.digest == digest).unwrap_or(new)
     }
 
-    /// The offset and length of the next chunk.
-    pub(super) fn next_chunk(
-        sending: Option<Self>,
-        snapshot: &Snapshot,
-        chunk: usize,
-    ) -> (u32, u32) {
-        let transfer = sending.filter(|sending| sending.digest == snapshot.digest);
-        let offset = transfer.map_or(0, |sending| sending.received);
-        if transfer.is_some_and(|sending| sending.waiting) {
-            return (offset, 0);
+    /// The bytes of the next chunk. The range is empty if the follower may get none now.
+    pub(super) fn next_chunk(self, size: u32, window: &Window, limits: &Limits) -> Range<u32> {
+        if self.sent.saturating_sub(self.received) >= window.bytes().min(limits.window_bytes) {
+            return self.received..self.received;
         }
-        let chunk = u32::try_from(chunk).unwrap_or(u32::MAX);
-        (offset, snapshot.size.saturating_sub(offset).min(chunk))
+        let length = window.piece().min(limits.chunk.try_into().unwrap_or(u32::MAX));
+        self.sent..self.sent.saturating_add(length).min(size)
     }
 
-    /// The state of the transfer after a chunk was sent.
-    pub(super) fn after(sending: Option<Self>, snapshot: &Snapshot) -> Self {
-        let transfer = sending.filter(|sending| sending.digest == snapshot.digest);
-        let received = transfer.map_or(0, |sending| sending.received);
-        Self { digest: snapshot.digest, received, waiting: true }
+    pub(super) const fn after(self, length: u32) -> Self {
+        Self { sent: self.sent.saturating_add(length), ..self }
     }
 
     pub(super) const fn offset(self) -> u32 {
         self.received
     }
 
-    pub(super) const fn resend(&mut self) {
-        self.waiting = false;
+    /// A heartbeat begins this round.
+    pub(super) const fn heartbeat(&mut self, round: u64) {
+        self.motion = match self.motion {
+            Motion::Moving => Motion::Still,
+            Motion::Still => Motion::Asked(round),
+            asked @ Motion::Asked(_) => asked,
+        };
     }
 
-    pub(super) const fn received(&mut self, digest: u64, received: u32) {
-        if self.digest == digest && (self.received != received || !self.waiting) {
-            (self.received, self.waiting) = (received, false);
-        }
+    /// Whether the answer to this round shows all that will arrive.
+    const fn is_final(self, round: u64) -> bool {
+        matches!(self.motion, Motion::Asked(asked) if round >= asked)
     }
 }
 
@@ -91,8 +102,24 @@ impl Raft {
 
     /// Whether such a follower has received at least so many bytes of it.
     pub(crate) fn has_sent(&self, least: u32) -> bool {
-        let Role::Leader(leading) = &self.role else { return false };
-        leading.is_sending(self.log_receivers(), least, self.now, self.config.election_timeout)
+        self.answering(|peer| peer.sending.is_some_and(|it| it.offset() >= least)) != Members::NONE
+    }
+
+    /// The followers that still reply, and have not been sent all entries up to this one. A snapshot there would make them begin again.
+    pub(crate) fn followers_before(&self, index: Index) -> Members {
+        self.answering(|peer| peer.next <= index)
+    }
+
+    /// The followers that were heard within an election timeout, and of whose progress this holds.
+    fn answering(&self, holds: impl Fn(&Progress) -> bool) -> Members {
+        let peers = match &self.role {
+            Role::Leader(leading) => &*leading.peers,
+            _ => &[],
+        };
+        let answers = |peer: &Progress| self.now.since(peer.heard) < self.config.election_timeout;
+        let is_meant =
+            |it: &Slot| peers.get(it.position()).is_some_and(|it| answers(it) && holds(it));
+        self.log_receivers().iter().filter(is_meant).collect()
     }
 
     /// The snapshot that this member is being sent.
@@ -166,10 +193,22 @@ impl Raft {
         out: &mut X,
     ) -> Option<Message> {
         let size = self.snapshot.map_or(0, |snapshot| snapshot.size);
+        let now = self.now;
+        let timeout = self.config.election_timeout;
         let peer = self.record_reply(from, term, round, out)?;
-        if received <= size {
-            peer.received(digest, received);
-        }
+        let sending = peer.sending.filter(|it| it.digest == digest && received <= size)?;
+        let sent = if received > sending.received {
+            peer.window.delivered(now, received.saturating_sub(sending.received).into(), timeout);
+            sending.sent.max(received)
+        } else if sending.is_final(round) {
+            if received < sending.sent {
+                peer.window.lost();
+            }
+            received
+        } else {
+            return None;
+        };
+        peer.sending = Some(Sending { digest, received, sent, motion: Motion::Moving });
         None
     }
 

@@ -81,7 +81,7 @@ impl Raft {
         }
         match &mut self.role {
             Role::Leader(leading) => {
-                leading.heartbeat_if_due(self.now, self.config.heartbeat);
+                leading.heartbeat_if_due(self.now, &self.config);
                 if has_expired {
                     self.check_quorum(out);
                 }

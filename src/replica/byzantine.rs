@@ -184,14 +184,21 @@ impl<S: StateMachine> Replica<S> {
         self.stored_snapshot.as_ref().map(|held| (held.snapshot(), held.bytes()))
     }
 
-    /// The last entry up to `last` that fits one message with those from `first` on. The first always fits.
-    pub(crate) fn last_that_fits(&self, first: Index, last: Index) -> Index {
+    /// The last entry up to `last` that fits one message of at most `bytes` with those from `first` on. The first always fits.
+    pub(crate) fn last_that_fits(&self, first: Index, last: Index, bytes: u32) -> Index {
         let limits = &self.raft.config().limits;
         let mut last = last.min(first.plus(limits.batch as u64).previous());
-        while last > first && self.window.weight(first, last) > u64::from(limits.batch_bytes) {
+        while last > first
+            && self.window.weight(first, last) > u64::from(limits.batch_bytes.min(bytes))
+        {
             last = first.plus(last.above(first) / 2);
         }
         last
+    }
+
+    /// The bytes of these entries.
+    pub(crate) fn weight_of(&self, first: Index, last: Index) -> u64 {
+        self.window.weight(first, last)
     }
 
     /// Outputs what follows from a change of Raft's state.

@@ -56,13 +56,14 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// A snapshot is due each time that the applied entries pass a multiple of what is worth one. The first multiple does not count while
-    /// a follower receives the former snapshot.
+    /// a follower catches up.
     #[cold]
     fn is_due_by_bytes(&self, before: Index) -> bool {
         let (first, unit) = (self.raft.log().start().index.next(), self.worth_a_snapshot());
         let multiples = |last| self.window.weight(first, last).checked_div(unit).unwrap_or(0);
         let (applied, passed) = (self.applied.entry.index, multiples(before));
-        multiples(applied) > passed.max(self.raft.is_sending().into())
+        let is_needed = !self.raft.followers_before(applied).is_empty();
+        multiples(applied) > passed.max(is_needed.into())
             || self.has_no_bytes_left() && applied == self.raft.log().last().index
     }
 }

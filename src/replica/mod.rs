@@ -318,6 +318,11 @@ impl<S: StateMachine> Replica<S> {
         self.raft.excuse_delay(now);
     }
 
+    /// Whether a tick would send more entries or chunks now. A board sends few at a time anyway.
+    pub(crate) fn take_wish_to_send(&mut self) -> bool {
+        !crate::limits::IS_INLINE && self.raft.take_wish_to_send()
+    }
+
     pub(crate) fn set_election_timeout(&mut self, now: Instant, timeout: crate::time::Span) {
         self.raft.set_election_timeout(now, timeout);
     }

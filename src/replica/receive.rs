@@ -120,12 +120,16 @@ impl<S: StateMachine> Replica<S> {
         (source, chunk): (Source<'_, S::Command>, &[u8]),
         out: &mut X,
     ) -> Result<(), Refused> {
+        if let raft::Message::Received { .. } = message {
+            self.renew_snapshot(out);
+        }
+        let input = raft::Input::Message { from, message: self.with_early_chunks(*message) };
         let (raft, mut raft_out) = self.raft_with_outbox(now, source, out);
-        let (before, input) = (raft.incoming(), raft::Input::Message { from, message: *message });
+        let before = raft.incoming();
         raft.take_slow_path(raft_out.now, input, &mut raft_out)?;
         self.match_log();
         self.ask_for_time(now, out);
-        self.receive_chunk(now, before, chunk, out)
+        self.receive_chunk(now, before, message, chunk, out)
     }
 
     /// How many of a leader's entries this member accepts: those that fit, and whose timestamps are not too

@@ -8,6 +8,7 @@ use super::raft_outbox::Source;
 use super::{Header, Output, RecoverError, Replica, Sessions, Window};
 use crate::bounded::List;
 use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, digest};
+use crate::event::Event;
 use crate::hlc::Stamp;
 use crate::id::EntryId;
 use crate::limits;
@@ -16,6 +17,7 @@ use crate::membership::Roster;
 use crate::raft::{self, Base, Configuration, Snapshot};
 use crate::state_machine::{Position, StateMachine};
 use crate::time::Now;
+use crate::transfer::Gaps;
 
 /// The largest size of a snapshot's first part: its position and configuration.
 pub(super) const HEAD: usize = 64;
@@ -36,12 +38,13 @@ pub(super) fn configuration_of(
 pub(super) struct SnapshotBytes {
     snapshot: Snapshot,
     bytes: List<u8, { limits::LONGEST_SNAPSHOT }>,
+    gaps: Gaps,
 }
 
 impl SnapshotBytes {
     /// A snapshot without its bytes.
     pub(super) const fn empty(snapshot: Snapshot) -> Self {
-        Self { snapshot, bytes: List::new() }
+        Self { snapshot, bytes: List::new(), gaps: Gaps::NONE }
     }
 
     /// The snapshot of these parts, unless it has more than `most` bytes.
@@ -57,6 +60,7 @@ impl SnapshotBytes {
         Some(Self {
             snapshot: Snapshot { boundary: parts.0.entry, size, digest: digest(&bytes) },
             bytes,
+            gaps: Gaps::NONE,
         })
     }
 
@@ -87,8 +91,13 @@ impl SnapshotBytes {
         Ok(Base { snapshot: self.snapshot, configuration })
     }
 
+    /// The number of bytes before the first that is missing.
+    fn received(&self) -> usize {
+        self.gaps.reach(&self.bytes, 0)
+    }
+
     fn is_complete(&self) -> bool {
-        self.bytes.len() == self.snapshot.size as usize
+        self.received() == self.snapshot.size as usize
     }
 
     fn is_intact(&self) -> bool {
@@ -123,8 +132,8 @@ impl<S: StateMachine> Replica<S> {
 
     /// Takes a snapshot, so that the log can be compacted. This happens when the log has reached half of its
     /// limit of entries, runs or configuration changes, and enough of these are applied; or when a follower's
-    /// log is nearly full. It does not happen while another snapshot is being received or stored. While one
-    /// is being sent to a follower, it waits until three quarters of the log are used, or until a batch or a change of
+    /// log is nearly full. It does not happen while another snapshot is being received or stored. While a follower
+    /// catches up, it waits until seven eighths of the log are used, or until a batch or a change of
     /// members no longer fits. Without the latter, a follower whose disk hangs could stop the group, or its own removal.
     #[inline]
     pub(super) fn take_snapshot<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
@@ -148,14 +157,26 @@ impl<S: StateMachine> Replica<S> {
         if !(self.should_compact() && self.may_take_snapshot()) {
             return;
         }
-        let limits = self.raft.config().limits;
-        let is_crowded = self.window.len() >= limits.entries.saturating_sub(limits.entries / 4);
-        let fits_batch = self.raft.room_for_proposals() >= limits.batch as u64;
-        let fits_change = self.raft.log().change_count() < limits.configurations;
-        if self.raft.is_sending() && fits_batch && fits_change && !is_crowded {
-            return;
+        let fits_change = self.raft.log().change_count() < self.raft.config().limits.configurations;
+        if !fits_change || self.is_crowded() || self.raft.followers_before(applied).is_empty() {
+            self.begin_snapshot(out);
         }
-        self.begin_snapshot(out);
+    }
+
+    fn is_crowded(&self) -> bool {
+        let limits = &self.raft.config().limits;
+        self.window.len() >= limits.entries.saturating_sub(limits.entries / 8)
+            || self.raft.room_for_proposals() < limits.batch as u64
+    }
+
+    /// A follower begins to receive the snapshot. If many entries follow that, the leader takes a new one. So most of the log is free for the
+    /// entries that come during the transfer.
+    pub(super) fn renew_snapshot<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
+        let after = self.applied.entry.index.above(self.raft.log().start().index);
+        let is_old = after > self.raft.config().limits.entries as u64 / 8;
+        if is_old && self.raft.is_sending() && !self.raft.has_sent(1) && self.may_take_snapshot() {
+            self.begin_snapshot(out);
+        }
     }
 
     /// Writes a snapshot, or asks the host for one.
@@ -283,12 +304,29 @@ impl<S: StateMachine> Replica<S> {
         Ok(())
     }
 
-    /// Appends a chunk that Raft has accepted to the ones before. When the snapshot is complete, checks it.
+    /// Raft takes bytes only in their order. So a chunk that closes the first gap counts with all that have arrived before it.
+    pub(super) fn with_early_chunks(&self, mut message: raft::Message) -> raft::Message {
+        if let raft::Message::Chunk { digest, offset, length, .. } = &mut message
+            && let Some(next) =
+                self.pending_snapshot.as_ref().filter(|it| it.snapshot.digest == *digest)
+            && let Some(raft::Incoming { received, .. }) = self.raft.incoming()
+            && let end = offset.saturating_add(*length)
+            && (*offset..end).contains(&received)
+        {
+            let reach = next.gaps.reach(&next.bytes, end as usize);
+            *offset = received;
+            *length = u32::try_from(reach).unwrap_or(end).saturating_sub(received);
+        }
+        message
+    }
+
+    /// Keeps a chunk of the snapshot that Raft is receiving. When the snapshot is complete, checks it.
     #[inline(never)]
     pub(super) fn receive_chunk<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
         before: Option<raft::Incoming>,
+        message: &raft::Message,
         chunk: &[u8],
         out: &mut X,
     ) -> Result<(), Refused> {
@@ -296,22 +334,23 @@ impl<S: StateMachine> Replica<S> {
             // Raft does not need it any more.
             self.pending_snapshot.take_if(|next| next.snapshot == before.snapshot);
         }
-        let Some(incoming) = self.raft.incoming().filter(|incoming| before != Some(*incoming))
-        else {
+        let raft::Message::Chunk { term, boundary, digest, size, offset, .. } = *message else {
             return Ok(());
         };
-        let snapshot = incoming.snapshot;
-        if self.pending_snapshot.as_ref().is_none_or(|next| next.snapshot != snapshot) {
-            self.pending_snapshot = Some(SnapshotBytes { snapshot, bytes: List::new() });
+        let snapshot = Snapshot { boundary, size, digest };
+        let is_meant = |it: &raft::Incoming| it.snapshot == snapshot && term == self.raft.term();
+        let Some(incoming) = self.raft.incoming().filter(is_meant) else { return Ok(()) };
+        let has_grown = before != Some(incoming);
+        let is_early =
+            offset > incoming.received && chunk.len() <= size.saturating_sub(offset) as usize;
+        if has_grown && self.pending_snapshot.as_ref().is_none_or(|it| it.snapshot != snapshot) {
+            self.pending_snapshot = Some(SnapshotBytes::empty(snapshot));
         }
-        let received = incoming.received as usize;
-        let fits = self
-            .pending_snapshot
-            .as_mut()
-            .is_some_and(|next| next.bytes.extend(chunk).is_ok() && next.bytes.len() == received);
-        let is_complete = incoming.received == snapshot.size;
-        let is_intact = self.pending_snapshot.as_ref().is_some_and(SnapshotBytes::is_intact);
-        if !fits || (is_complete && !is_intact) {
+        let next = self.pending_snapshot.as_mut().filter(|it| it.snapshot == snapshot);
+        let Some(next) = next.filter(|_| has_grown || is_early) else { return Ok(()) };
+        next.gaps.put(&mut next.bytes, offset as usize, chunk);
+        let is_complete = incoming.received == size;
+        if next.received() != incoming.received as usize || (is_complete && !next.is_intact()) {
             self.pending_snapshot = None;
             return self.step_raft(now, raft::Input::Discard, Source::Nothing, out);
         }
@@ -338,6 +377,10 @@ impl<S: StateMachine> Replica<S> {
             self.stop(out);
             return Ok(());
         };
+        if self.is_crowded() || self.is_heavy(1) {
+            let behind = self.raft.followers_before(snapshot.boundary.index);
+            behind.iter().for_each(|member| out.event(Event::TooSlow { member }));
+        }
         let stepped = self.step_raft(now, raft::Input::Stored(base), Source::Nothing, out);
         let is_start = stepped.is_ok() && self.raft.log().start() == snapshot.boundary;
         if is_start {

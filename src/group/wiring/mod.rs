@@ -2,28 +2,21 @@
 //!
 //! A host steps both machines, and asks [`Wiring`] after each step what the other one must hear.
 
-mod copies;
 mod gathering;
-mod pauses;
+mod states;
 
-pub use copies::{Copies, Next, Place};
-pub use pauses::Pauses;
+pub use states::{Place, StateChunk};
 
-use super::{
-    Charter, Checkpoint, Command, Decree, Fetch, Group, HashFunction, HeldBack, Input, Mode,
-    client_of,
-};
+use super::{Charter, Command, Decree, Group, HashFunction, HeldBack, Input, Mode, client_of};
 use crate::council::member::{CouncilMember, SignedRequest};
 use crate::council::{Request, Work};
 use crate::id::{ClientId, Index, Members, Slot};
+use crate::limits::LONGEST_SNAPSHOT;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
+use crate::transfer::{Copies, Streams};
 use gathering::Closings;
 
-/// The least time between two answers to one member: with entries, with a state, and with a chunk of one.
-const BETWEEN_SEGMENTS: Span = Span::micros(200);
-const BETWEEN_STATES: Span = Span::millis(100);
-const BETWEEN_CHUNKS: Span = Span::millis(1);
 /// The least time between two words about the time in one epoch, unless a member is heard for the first time in it.
 const BETWEEN_WORDS: Span = Span::millis(100);
 
@@ -41,14 +34,10 @@ pub struct Wiring {
     /// The last position of the council that the group knows, and the liars that it knows.
     followed: Option<Index>,
     accused: Members,
-    /// The requests of other members for entries.
-    pub segments: Pauses<Fetch>,
-    /// Those for a state.
-    pub states: Pauses<Checkpoint>,
-    /// Those for a chunk of one.
-    pub chunks: Pauses<Place>,
-    /// The chunks that this member has received.
-    pub copies: Copies,
+    /// The states that other members fetch.
+    pub streams: Streams,
+    /// The one that this member fetches.
+    pub copies: Copies<LONGEST_SNAPSHOT>,
     closings: Closings,
     /// Until when this primary waits for more requests, by the council's clock.
     pub gathers_until: Option<Instant>,
@@ -66,20 +55,12 @@ impl Wiring {
             others,
             followed: None,
             accused: Members::NONE,
-            segments: Pauses::new(BETWEEN_SEGMENTS),
-            states: Pauses::new(BETWEEN_STATES),
-            chunks: Pauses::new(BETWEEN_CHUNKS),
+            streams: Streams::NONE,
             copies: Copies::default(),
             closings: Closings::new(others),
             gathers_until: None,
             told: Default::default(),
         }
-    }
-
-    /// When a request of another member has waited long enough.
-    #[must_use]
-    pub fn deadline(&self) -> Option<Instant> {
-        self.segments.deadline().into_iter().chain(self.chunks.deadline()).min()
     }
 
     /// If the council has executed more: the clients whose reports have come too late. The host drops their requests, and then gives the

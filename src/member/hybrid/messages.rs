@@ -7,7 +7,7 @@ use super::{Hybrid, Phase};
 use crate::bounded::{List, apart};
 use crate::codec::{Codec, Malformed, decode_all};
 use crate::event::{Event, Ignored};
-use crate::group::wiring::{Next, Place};
+use crate::group::wiring::{Place, StateChunk};
 use crate::group::{Checkpoint, Fetch, Group, HeldBack, Input, Output, Segment};
 use crate::id::{Members, NodeId, Slot};
 use crate::limits::{MOST, inline};
@@ -21,6 +21,7 @@ use crate::member::requests::DECREE;
 use crate::member::{Keys, State, log};
 use crate::raft;
 use crate::replica::{self, Entry, Header};
+use crate::transfer::Next;
 
 /// How a message begins.
 #[derive(Clone, Copy)]
@@ -29,7 +30,7 @@ pub(super) enum Topic {
     Log(Header),
     Fetch(Fetch),
     Segment(Segment),
-    /// Asks for the first chunk of a certified state, or for a later one.
+    /// Asks for a certified state from its beginning, as a program with rules 7 does; or from a place.
     NeedState(Checkpoint),
     NeedChunk(Place),
     /// A chunk of a state of this length follows.
@@ -222,6 +223,13 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             self.tell_held_back(from, cx);
         }
         match topic {
+            Topic::Log(header)
+                if cx.holds_back_append(self.group.replica().raft(), from, &header.message) => {}
+            Topic::Segment(it)
+                if self
+                    .group
+                    .fetched_from(from)
+                    .is_some_and(|last| cx.holds_back(it.after.index, last)) => {}
             Topic::Log(header) => {
                 let (entries, chunk) = log::decode_body(&header, bytes)?;
                 if !self.admits_entries(&header, &entries) {
@@ -239,7 +247,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 );
             }
             Topic::HeldBack(word) => _ = self.step(Input::HeldBack { from, word }, cx),
-            Topic::Fetch(request) => self.serve_entries(from, request, cx),
+            Topic::Fetch(request) => _ = self.step(Input::Fetch { from, request }, cx),
             Topic::Segment(segment) => {
                 _ = self.step(
                     Input::Segment { from, segment, entries: &log::decode_entries(bytes)? },
@@ -247,21 +255,17 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 );
             }
             Topic::NeedState(checkpoint) => {
-                if let Some(checkpoint) = self.wiring.states.admit(cx.now.mono, from, checkpoint) {
-                    self.send_chunk(from, Place { checkpoint, offset: 0 }, cx);
-                }
+                self.serve_chunks(from, Place { checkpoint, offset: 0 }, cx)
             }
-            Topic::NeedChunk(place) => self.serve_chunk(from, place, cx),
+            Topic::NeedChunk(place) => self.serve_chunks(from, place, cx),
             Topic::Chunk(place, length) => apart(|| {
-                match self.wiring.copies.take(from, place, length as usize, bytes) {
-                    Some(Next::Ask(next)) => {
-                        self.constitution().tell(Members::only(from), Topic::NeedChunk(next), cx);
+                let chunk = StateChunk { place, length: length as usize, bytes };
+                match self.wiring.take_chunk(cx.now.mono, from, chunk) {
+                    Some(Next::Ask(received)) => {
+                        let topic = Topic::NeedChunk(place.after(received));
+                        self.constitution().tell(Members::only(from), topic, cx);
                     }
-                    Some(Next::Whole(ref state)) => {
-                        let _ = self.step(Input::State(state), cx);
-                        // The group may be unable to take it yet, and then asks again.
-                        self.wiring.copies.forget(from);
-                    }
+                    Some(Next::Whole(ref state)) => _ = self.step(Input::State(state), cx),
                     None => {}
                 }
             }),
@@ -279,54 +283,18 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         new.all(|it| admits_entry(self.group.replica().state(), it))
     }
 
-    /// Asks all members for the state that the group lacks, because some may lie and others may not have it.
     pub(super) fn ask_for_state(&mut self, checkpoint: Checkpoint, cx: &mut Context<'_>) {
-        let [members, former] = self.group.members();
-        self.wiring.copies.want(Some(checkpoint));
-        for to in members.and(former).iter() {
-            let topic = self
-                .wiring
-                .copies
-                .next_from(to)
-                .map_or(Topic::NeedState(checkpoint), Topic::NeedChunk);
-            self.constitution().tell(Members::only(to), topic, cx);
+        let nodes = self.council.council().state();
+        for (to, place) in self.wiring.ask_for_state(cx.now.mono, &self.group, checkpoint) {
+            nodes.tell(Members::only(to), Topic::NeedChunk(place), cx);
         }
     }
 
-    /// Serves the requests of other members that have had to wait.
-    pub(super) fn serve_due(&mut self, cx: &mut Context<'_>) {
-        while let Some((from, request)) = self.wiring.segments.take_due(cx.now.mono) {
-            self.serve_entries(from, request, cx);
-        }
-        while let Some((from, place)) = self.wiring.chunks.take_due(cx.now.mono) {
-            self.serve_chunk(from, place, cx);
-        }
-    }
-
-    fn serve_entries(&mut self, from: Slot, request: Fetch, cx: &mut Context<'_>) {
-        if let Some(request) = self.wiring.segments.admit(cx.now.mono, from, request) {
-            let _ = self.step(Input::Fetch { from, request }, cx);
-        }
-    }
-
-    fn serve_chunk(&mut self, to: Slot, place: Place, cx: &mut Context<'_>) {
-        if let Some(place) = self.wiring.chunks.admit(cx.now.mono, to, place) {
-            self.send_chunk(to, place, cx);
-        }
-    }
-
-    fn send_chunk(&self, to: Slot, place: Place, cx: &mut Context<'_>) {
-        let Some(state) = self.group.state_at(&place.checkpoint) else { return };
-        if let (Some(chunk), Ok(length)) = (
-            place.chunk_of(state, super::recovery::sizes(&cx.own.config).part),
-            state.len().try_into(),
-        ) {
-            self.constitution().send(
-                Members::only(to),
-                Topic::Chunk(place, length),
-                &|sink| sink.put(chunk),
-                cx,
-            );
+    fn serve_chunks(&mut self, to: Slot, place: Place, cx: &mut Context<'_>) {
+        let longest = super::recovery::sizes(&cx.own.config).part;
+        for it in self.wiring.serve_chunks(cx.now.mono, &self.group, to, place, longest) {
+            let topic = Topic::Chunk(it.place, it.length.try_into().unwrap_or(u32::MAX));
+            self.constitution().send(Members::only(to), topic, &|sink| sink.put(it.bytes), cx);
         }
     }
 }

@@ -161,7 +161,9 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         if cx.is_due(self.group.deadline()) {
             let _ = self.step(group::Input::Tick, cx);
         }
-        self.serve_due(cx);
+        while self.group.take_wish_to_send() {
+            let _ = self.step(group::Input::Tick, cx);
+        }
         if let Some(checkpoint) = self.errands.state.take() {
             self.ask_for_state(checkpoint, cx);
         }
@@ -320,10 +322,7 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
             }
             Phase::Leaving(_, at) => Some(*at),
         };
-        [own, self.group.deadline(), self.wiring.deadline(), self.wiring.gathers_until]
-            .into_iter()
-            .flatten()
-            .min()
+        [own, self.group.deadline(), self.wiring.gathers_until].into_iter().flatten().min()
     }
 
     fn status(&self) -> Status {

@@ -193,6 +193,8 @@ impl<S: State> Raft<S> {
         match content {
             _ if self.phase != Phase::Running => {}
             Content::Merging => return Ok(Some((from, rest))),
+            Content::Raft(header)
+                if cx.holds_back_append(self.replica.raft(), from, &header.message) => {}
             Content::Raft(header) => {
                 let (entries, chunk) = log::decode_body(&header, rest)?;
                 let fit = self.compared.fit(&self.replica, &self.book, (from, &header), &entries);
@@ -361,6 +363,9 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
         }
         if self.phase == Phase::Running {
             if cx.is_due(self.replica.deadline()) {
+                let _ = self.step(Input::Tick, cx);
+            }
+            while self.replica.take_wish_to_send() {
                 let _ = self.step(Input::Tick, cx);
             }
             self.enter_founders(cx);

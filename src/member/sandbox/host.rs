@@ -49,6 +49,8 @@ pub struct Host<M> {
     pub unheeded: Vec<Ignored>,
     /// The most signatures that one step has checked.
     pub most_checks: u64,
+    /// The bytes that other hosts have sent to it, whether they have arrived or not.
+    pub sent_to: u64,
     pub(super) sending: Backlog,
     pub(super) receiving: Backlog,
     sync: Option<Sync>,
@@ -128,6 +130,7 @@ impl<M: Mode> Host<M> {
             busy_until: Instant::ORIGIN,
             waiting: VecDeque::new(),
             meter: Meter::default(),
+            sent_to: 0,
             written: 0,
         }
     }

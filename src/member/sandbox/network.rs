@@ -68,6 +68,11 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
         if let (Route::Request(..), Some(requests)) = (route, &mut self.requests) {
             requests.push((route, bytes.clone()));
         }
+        if let Route::Frame(_, to) = route
+            && let Some(host) = self.hosts.get_mut(to)
+        {
+            host.sent_to = host.sent_to.saturating_add(bytes.len() as u64);
+        }
         let Some(arrives) = self.pass_links(route, bytes.len(), leaves) else { return };
         let Faults { lost, doubled, late } = self.faults;
         for chance in [1_000_u64.saturating_sub(lost), doubled] {

@@ -10,6 +10,7 @@ mod founding;
 mod fuzz;
 mod hybrid;
 mod leases;
+mod links;
 mod merging;
 mod newcomers;
 mod outcomes;

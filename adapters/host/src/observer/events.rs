@@ -207,6 +207,15 @@ impl EventLog {
                 );
                 (Level::Error, text)
             }
+            Event::TooSlow { member } => {
+                self.is_due(now, (Some(member), counter), 1)?;
+                let text = format!(
+                    "{} cannot catch up, and begins again with a newer state: its link or its disk is too slow \
+                     for the load; give it a faster one, or send fewer commands until it has caught up",
+                    name(member)
+                );
+                (Level::Warn, text)
+            }
             Event::RulesRaised { to } => return Some(rules_line(to)),
             _ => return None,
         };
@@ -319,6 +328,7 @@ const fn counter_of(event: Event) -> &'static str {
         Event::StateTooLarge { .. } => "state_too_large",
         Event::StateFits => "state_fits",
         Event::StatesDiffer { .. } => "states_differ",
+        Event::TooSlow { .. } => "members_too_slow",
         // Has no counter, because the figure `rules` shows the number itself.
         Event::RulesRaised { .. } => RULES_RAISED,
         _ => "other_events",

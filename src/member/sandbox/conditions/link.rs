@@ -65,10 +65,11 @@ impl Backlog {
 
     /// Appends bytes, and returns when they will have passed. The latency comes after that.
     pub fn append(&mut self, link: Link, now: Instant, bytes: usize) -> Instant {
-        let time = link.time_for(bytes as u64);
-        if time == Span::ZERO {
+        if link.rate.is_none() {
             return now;
         }
+        // So a short datagram overtakes none.
+        let time = link.time_for(bytes as u64).max(Span::micros(1));
         self.ends = self.ends.max(now).after(time);
         self.ends
     }

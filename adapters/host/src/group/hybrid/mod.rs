@@ -43,7 +43,6 @@
 
 pub(crate) mod batch;
 pub(crate) mod certified_backup;
-mod chunks;
 pub(crate) mod core;
 mod council_clock;
 mod error;

@@ -3,7 +3,6 @@
 use super::packet::Packet;
 use super::{Effect, HybridMember};
 use crate::group::council::{self, Heard, Understood};
-use crate::group::hybrid::chunks::{self, Message};
 use crate::group::hybrid::core::GroupHolder;
 use crate::group::hybrid::rules::{Rules, is_critical};
 use crate::group::raft::driver;
@@ -12,16 +11,12 @@ use crate::service::Service;
 use crate::service::size::is_refused_for_size;
 use crate::wire::frame::{Kind, body_of};
 use crate::wire::protocol::MemberMessage;
-use quorate::__private::wiring::{Next, Place, Wiring};
+use quorate::__private::wiring::Wiring;
 use quorate::codec::Codec;
 use quorate::council::Work;
 use quorate::group::Input;
-use quorate::id::{Index, Members, Slot};
+use quorate::id::{Index, Slot};
 use quorate::time::Now;
-
-fn send_state<C>(to: Slot, bytes: Option<Vec<u8>>) -> Option<Effect<C>> {
-    bytes.map(|it| Effect::Send(Members::only(to), Packet::State(it)))
-}
 
 impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, H> {
     /// Handles a checked packet of the council, or a client's critical request.
@@ -105,45 +100,14 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
                 })?;
                 return Some(driver::Event::Member(from, message));
             }
-            Packet::Fetch(request) => {
-                let request = self.wiring.segments.admit(now.mono, from, request)?;
-                self.feed(now, Input::Fetch { from, request });
-            }
+            Packet::Fetch(request) => self.feed(now, Input::Fetch { from, request }),
             Packet::Segment(segment, entries) => {
                 self.feed(now, Input::Segment { from, segment, entries: &entries })
             }
-            Packet::NeedState(checkpoint) => {
-                let checkpoint = self.wiring.states.admit(now.mono, from, checkpoint)?;
-                let state = self.group().state_at(&checkpoint);
-                effects
-                    .extend(send_state(from, state.and_then(|it| chunks::begin(checkpoint, it))));
-            }
-            Packet::State(bytes) => match Message::from_bytes(&bytes) {
-                Some(Message::Want(place)) => self.send_chunk(now, from, place, effects),
-                Some(Message::Chunk(place, length, chunk)) => {
-                    match self.wiring.copies.take(from, place, length, chunk)? {
-                        Next::Ask(next) => {
-                            effects.extend(send_state(from, Message::Want(next).to_bytes()))
-                        }
-                        Next::Whole(state) => self.feed(now, Input::State(&state)),
-                    }
-                }
-                None => self.feed(now, Input::State(&bytes)),
-            },
+            Packet::NeedState(checkpoint) => self.serve_state(now, from, checkpoint, effects),
+            Packet::State(bytes) => self.hear_state(now, from, &bytes, effects),
         }
         self.go_on(now, Vec::new(), effects);
         None
-    }
-
-    pub(super) fn send_chunk(
-        &mut self,
-        now: Now,
-        to: Slot,
-        place: Place,
-        effects: &mut Vec<Effect<S::Command>>,
-    ) {
-        let Some(place) = self.wiring.chunks.admit(now.mono, to, place) else { return };
-        let state = self.group().state_at(&place.checkpoint);
-        effects.extend(send_state(to, state.and_then(|it| chunks::chunk(place, it))));
     }
 }

@@ -10,6 +10,7 @@ mod held_back;
 mod input;
 mod newcomers;
 mod packet;
+mod states;
 mod steady;
 mod turns;
 
@@ -31,6 +32,7 @@ use crate::signing::{Accusation, Draft, LogHash, Reply, Signer, Verifier};
 use crate::sorted::SortedMap;
 use crate::storage::council::Done;
 use crate::wire::generation::generation_of;
+use quorate::__private::transfer::Streams;
 use quorate::__private::wiring::Wiring;
 use quorate::codec::Codec;
 use quorate::group::{Decree, Group, Input, client_of};
@@ -72,6 +74,8 @@ pub(crate) struct HybridMember<S: Service<Command: Codec>, M, H> {
     /// Those that earlier councils have accepted. They are answered when their clients ask this one.
     inherited: AllAccepted,
     pub(crate) wiring: Wiring,
+    /// The members with version 0.1.0 that were sent a whole state.
+    whole_states: Streams,
     clients: clients::Listing,
     reads: Reads<S>,
     /// This member's signature of the council's last checkpoint, while it is [held back](ending).
@@ -115,6 +119,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             answered: SortedMap::new(),
             inherited: SortedMap::new(),
             wiring: Wiring::new(me, others),
+            whole_states: Streams::NONE,
             clients: clients::Listing::default(),
             reads: Reads::new(),
             withheld: None,
@@ -223,7 +228,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
 
     /// The same without the council.
     pub(crate) fn deadline_of_log(&self) -> Option<Instant> {
-        earlier(self.node.deadline(), self.wiring.deadline())
+        self.node.deadline()
     }
 
     fn feed(&mut self, now: Now, input: Input<'_, S::Command, LogHash>) {
@@ -278,12 +283,6 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         inbox: &mut Inbox<S>,
         effects: &mut Vec<Effect<S::Command>>,
     ) -> Result<bool, Stopped> {
-        while let Some((from, request)) = self.wiring.segments.take_due(now.mono) {
-            self.receive(now, from, Packet::Fetch(request), effects);
-        }
-        while let Some((from, place)) = self.wiring.chunks.take_due(now.mono) {
-            self.send_chunk(now, from, place, effects);
-        }
         self.give_backups(inbox);
         let goes_on = self.node.turn(now, inbox)?;
         let mut all = Vec::new();
@@ -356,9 +355,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
                             self.feed(now, Input::State(&state));
                             continue;
                         }
-                        self.wiring.copies.want(Some(checkpoint));
-                        // All are asked, because some may lie and others may not have it.
-                        effects.push(Effect::Send(self.others, Packet::NeedState(checkpoint)));
+                        self.ask_for_state(now, checkpoint, effects);
                     }
                 }
             }

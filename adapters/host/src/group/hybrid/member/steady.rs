@@ -59,9 +59,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         debug_assert!(self.node.driver.core().inner().needs_only_raft());
         debug_assert!(self.is_settled());
         debug_assert!(known == self.council.rules().map(|it| it.known));
-        if deadline.is_some_and(|at| at <= self.clock.at(now).mono)
-            || self.wiring.deadline().is_some()
-        {
+        if deadline.is_some_and(|at| at <= self.clock.at(now).mono) {
             return Ok(None);
         }
         self.give_backups(inbox);

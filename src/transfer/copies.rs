@@ -1,0 +1,207 @@
+//! The side of the member that lacks a state, where any source may lie.
+//!
+//! Only the whole state has a digest. So each source writes a copy of its own, and no liar can spoil another's. All sources race for a small
+//! part of the state. Then only the one that would finish first is asked, for as long as it keeps half of that speed. Otherwise they race again.
+
+use super::Gaps;
+use crate::bounded::{List, Map};
+use crate::id::{Index, Members, Slot};
+use crate::limits::{MOST, by_backend};
+use crate::time::{Instant, Span};
+
+/// All sources together send about one part in so many of the state during a race.
+const RACE: usize = 16;
+/// A chunk counts as lost when so many later ones have come.
+const OVERTAKING: u8 = 2;
+
+/// A part of a state, as a source has sent it.
+#[derive(Clone, Copy, Debug)]
+pub struct Chunk<'a> {
+    /// The source.
+    pub from: Slot,
+    /// The index of the state.
+    pub of: Index,
+    /// The length of the whole state.
+    pub length: usize,
+    /// The number of bytes before these.
+    pub offset: usize,
+    /// The bytes.
+    pub bytes: &'a [u8],
+}
+
+/// What follows from a chunk.
+#[derive(PartialEq, Eq, Debug)]
+#[allow(clippy::large_enum_variant, reason = "without an allocator, a state must be inline")]
+pub enum Next<const N: usize> {
+    /// Ask the source for what follows so many bytes.
+    Ask(usize),
+    /// The source's copy is whole. Its digest is not checked yet.
+    Whole(List<u8, N>),
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+struct Copy<const N: usize> {
+    bytes: List<u8, N>,
+    gaps: Gaps,
+    length: usize,
+    /// How many chunks have come beyond a gap since it last grew.
+    early: u8,
+    /// What it had when the race began, and at the last review.
+    at_start: usize,
+    at_review: usize,
+}
+
+impl<const N: usize> Copy<N> {
+    fn received(&self) -> usize {
+        self.gaps.reach(&self.bytes, 0)
+    }
+
+    /// For how many more races of this length it would need, in thousandths.
+    fn races_left(&self) -> Option<u64> {
+        let left = self.length.saturating_sub(self.received()) as u64;
+        left.saturating_mul(1_000).checked_div(self.received().saturating_sub(self.at_start) as u64)
+    }
+}
+
+/// Whom the member asks.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+enum Asked {
+    #[default]
+    Nobody,
+    All {
+        since: Instant,
+    },
+    /// It has sent so many bytes a second in the race.
+    One {
+        source: Slot,
+        rate: u64,
+    },
+}
+
+/// The copies of the state that a member lacks. Each has at most `N` bytes.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub struct Copies<const N: usize> {
+    of: Option<Index>,
+    sources: Members,
+    copies: Map<Slot, Copy<N>, { by_backend(MOST.members, MOST.members - 1) }>,
+    /// The sources whose copy was whole, and did not do. They are asked again when no other one sends anything.
+    spent: Members,
+    asked: Asked,
+    reviewed_at: Instant,
+}
+
+fn rate_of(bytes: usize, time: Span) -> u64 {
+    Span::secs(bytes as u64).divided(time.as_micros()).as_micros()
+}
+
+impl<const N: usize> Copies<N> {
+    /// Takes chunks of the state at this index only, or of none.
+    pub fn want(&mut self, state: Option<Index>) {
+        if self.of != state {
+            self.of = state;
+            self.copies.clear();
+            self.spent = Members::NONE;
+            self.asked = Asked::Nobody;
+        }
+    }
+
+    /// The state that is wanted.
+    #[must_use]
+    pub const fn wanted(&self) -> Option<Index> {
+        self.of
+    }
+
+    /// The number of bytes that this source has sent without a gap.
+    #[must_use]
+    pub fn received(&self, source: Slot) -> usize {
+        self.copies.get(&source).map_or(0, Copy::received)
+    }
+
+    /// Returns the sources to ask for what follows their [copy](Self::received). Call this about once in each `timeout` while the state is
+    /// wanted. An earlier call asks nobody again.
+    pub fn review(&mut self, now: Instant, timeout: Span, sources: Members) -> Members {
+        let time = now.since(self.reviewed_at);
+        if time < timeout && self.asked != Asked::Nobody {
+            return Members::NONE;
+        }
+        let gain = |source| {
+            self.copies.get(&source).map_or(0, |it| it.received().saturating_sub(it.at_review))
+        };
+        let still: Members = sources.iter().filter(|it| gain(*it) == 0).collect();
+        let to_ask = match self.asked {
+            Asked::One { source, rate } if rate_of(gain(source), time) > rate / 2 => Members::NONE,
+            Asked::All { .. } if still != sources => still,
+            Asked::All { .. } => {
+                self.spent = Members::NONE;
+                still
+            }
+            Asked::One { source, .. } => {
+                self.begin_race(now);
+                still.and(sources.without(source))
+            }
+            Asked::Nobody => {
+                self.begin_race(now);
+                sources
+            }
+        };
+        self.copies.iter_mut().for_each(|(_, it)| it.at_review = it.received());
+        self.reviewed_at = now;
+        self.sources = sources;
+        to_ask.minus(self.spent)
+    }
+
+    fn begin_race(&mut self, now: Instant) {
+        self.copies.iter_mut().for_each(|(_, it)| it.at_start = it.received());
+        self.asked = Asked::All { since: now };
+    }
+
+    /// Takes a chunk, also from a source that is no longer asked.
+    pub fn take(&mut self, now: Instant, chunk: Chunk<'_>) -> Option<Next<N>> {
+        let Chunk { from, of, length, offset, bytes } = chunk;
+        let fits = length <= N && offset.saturating_add(bytes.len()) <= length;
+        if self.of != Some(of) || !fits || self.spent.contains(from) {
+            return None;
+        }
+        let new = Copy {
+            bytes: List::new(),
+            gaps: Gaps::NONE,
+            length,
+            early: 0,
+            at_start: 0,
+            at_review: 0,
+        };
+        let copy = self.copies.or_insert(from, new).filter(|it| it.length == length)?;
+        let before = copy.received();
+        copy.gaps.put(&mut copy.bytes, offset, bytes);
+        let received = copy.received();
+        copy.early =
+            if received > before { 0 } else { copy.early.saturating_add((offset > before).into()) };
+        let has_news = received > before || (offset > before && copy.early == OVERTAKING);
+        if received == length {
+            self.spent = self.spent.with(from);
+            self.asked = Asked::Nobody;
+            return self.copies.remove(&from).map(|it| Next::Whole(it.bytes));
+        }
+        let race = length.checked_div(RACE.saturating_mul(self.sources.len())).unwrap_or(0);
+        if let Asked::All { since } = self.asked
+            && received.saturating_sub(copy.at_start) > race
+        {
+            self.end_race(now, since);
+        }
+        let is_asked = match self.asked {
+            Asked::Nobody => false,
+            Asked::All { .. } => true,
+            Asked::One { source, .. } => source == from,
+        };
+        (is_asked && has_news).then_some(Next::Ask(received))
+    }
+
+    fn end_race(&mut self, now: Instant, since: Instant) {
+        let racers = self.copies.iter().filter(|it| it.1.races_left().is_some());
+        let Some((&source, copy)) = racers.min_by_key(|it| it.1.races_left()) else { return };
+        let rate = rate_of(copy.received().saturating_sub(copy.at_start), now.since(since));
+        self.asked = Asked::One { source, rate };
+        self.copies.iter_mut().for_each(|(_, it)| it.at_review = it.received());
+        self.reviewed_at = now;
+    }
+}

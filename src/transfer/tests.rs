@@ -1,0 +1,153 @@
+use super::{Chunk, Copies, Next, Request, Streams};
+use crate::id::{Index, Members, Slot};
+use crate::rng::Rng;
+use crate::time::{Instant, Span};
+use std::collections::BTreeMap;
+use std::vec::Vec;
+
+const LENGTH: usize = if cfg!(feature = "alloc") { 1_000_000 } else { 100_000 };
+const TIMEOUT: Span = Span::millis(150);
+const OF: Index = Index::new(7);
+
+#[derive(Clone, Copy)]
+struct Peer {
+    /// Bytes a second, before and after it has sent a third of the state.
+    rates: [u64; 2],
+    lies: bool,
+}
+
+const QUICK: Peer = Peer { rates: [1_000_000; 2], lies: false };
+const SLOW: Peer = Peer { rates: [20_000; 2], lies: false };
+
+enum Flight {
+    Request(Slot, usize),
+    Chunk(Slot, core::ops::Range<usize>),
+    Review,
+}
+
+struct Fetched {
+    /// In hundredths of what one quick source needs, and of the state.
+    time: u64,
+    bytes: usize,
+}
+
+/// Fetches a state from three sources. So many of a thousand messages are lost.
+fn fetch(peers: [Peer; 3], lost: u64) -> Fetched {
+    let rng = &mut Rng::new(1);
+    let state = Vec::from_iter((0..LENGTH).map(|_| rng.draw().to_le_bytes()[0]));
+    let garbage = std::vec![0; LENGTH];
+    let mut copies = std::boxed::Box::new(Copies::<LENGTH>::default());
+    let mut streams = [Streams::NONE; 3];
+    let mut free_at = [Instant::ORIGIN; 3];
+    let mut flights = BTreeMap::from([((Instant::ORIGIN, 0), Flight::Review)]);
+    let mut sent = 0;
+    copies.want(Some(OF));
+    loop {
+        let ((now, _), flight) = flights.pop_first().unwrap();
+        assert!(now.since(Instant::ORIGIN) < Span::secs(100));
+        let soon = now.after(Span::millis(1));
+        match flight {
+            Flight::Review => {
+                for source in copies.review(now, TIMEOUT, Members::first(3)).iter() {
+                    flights.insert(
+                        (soon, rng.draw()),
+                        Flight::Request(source, copies.received(source)),
+                    );
+                }
+                flights.insert((now.after(TIMEOUT), 0), Flight::Review);
+            }
+            _ if rng.below(1_000) < lost => {}
+            Flight::Request(source, position) => {
+                let at = source.position();
+                let request = Request { from: Slot::new(3), of: OF, position: position as u64 };
+                for range in streams[at].chunks(now, TIMEOUT, request, LENGTH, 64 << 10).iter() {
+                    let rate = peers[at].rates[usize::from(range.start > LENGTH / 3)];
+                    free_at[at] =
+                        free_at[at].max(soon).after(Span::secs(range.len() as u64).divided(rate));
+                    flights.insert((free_at[at], rng.draw()), Flight::Chunk(source, range.clone()));
+                    sent += range.len();
+                }
+            }
+            Flight::Chunk(from, range) => {
+                let whole = if peers[from.position()].lies { &garbage } else { &state };
+                let chunk = Chunk {
+                    from,
+                    of: OF,
+                    length: LENGTH,
+                    offset: range.start,
+                    bytes: &whole[range],
+                };
+                match copies.take(now, chunk) {
+                    Some(Next::Ask(next)) => {
+                        _ = flights.insert((soon, rng.draw()), Flight::Request(from, next))
+                    }
+                    Some(Next::Whole(it)) if *it == *state => {
+                        let time = now.as_micros() * 100 / LENGTH as u64;
+                        return Fetched { time, bytes: sent * 100 / LENGTH };
+                    }
+                    _ => {}
+                }
+            }
+        }
+    }
+}
+
+#[test]
+#[cfg(feature = "alloc")]
+fn a_state_comes_about_once_and_from_the_quickest_source() {
+    for peers in [[QUICK; 3], [SLOW, SLOW, QUICK]] {
+        let Fetched { time, bytes } = fetch(peers, 0);
+        assert!(time < 110 && bytes < 115, "{time} % of the time, {bytes} % of the bytes");
+    }
+}
+
+#[test]
+#[cfg(feature = "alloc")]
+fn a_liar_that_wins_the_race_costs_at_most_one_more_transfer() {
+    let slows_down = Peer { rates: [2_000_000, 20_000], lies: false };
+    let sends_garbage = Peer { rates: [2_000_000; 2], lies: true };
+    for liar in [slows_down, sends_garbage] {
+        let Fetched { time, bytes } = fetch([liar, QUICK, SLOW], 0);
+        assert!(time < 200 && bytes < 230, "{time} % of the time, {bytes} % of the bytes");
+    }
+}
+
+#[test]
+fn a_transfer_ends_although_messages_are_lost() {
+    for lost in [10, 100] {
+        assert!(fetch([QUICK; 3], lost).bytes < 400);
+    }
+}
+
+#[test]
+fn a_member_that_confirms_nothing_gets_ever_fewer_bytes() {
+    let mut streams = Streams::NONE;
+    let request = Request { from: Slot::new(1), of: OF, position: 0 };
+    let mut ask = |millis| {
+        let now = Instant::ORIGIN.after(Span::millis(millis));
+        streams
+            .chunks(now, TIMEOUT, request, LENGTH, LENGTH)
+            .iter()
+            .map(|it| it.len())
+            .sum::<usize>()
+    };
+    assert!((0..10_000).map(&mut ask).sum::<usize>() < 30_000);
+}
+
+#[test]
+fn chunks_of_other_states_and_of_too_long_ones_take_no_memory() {
+    let mut copies = Copies::<100>::default();
+    copies.want(Some(OF));
+    copies.review(Instant::ORIGIN, TIMEOUT, Members::first(3));
+    let before = copies.clone();
+    let chunk = Chunk { from: Slot::new(1), of: OF, length: 100, offset: 0, bytes: b"abc" };
+    for wrong in [
+        Chunk { of: OF.next(), ..chunk },
+        Chunk { length: 101, ..chunk },
+        Chunk { offset: 98, ..chunk },
+    ] {
+        assert_eq!(copies.take(Instant::ORIGIN, wrong), None);
+    }
+    assert_eq!(copies, before);
+    assert_eq!(copies.take(Instant::ORIGIN, chunk), Some(Next::Ask(3)));
+}
