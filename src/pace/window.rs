@@ -33,10 +33,12 @@ pub struct Window {
     bytes: u32,
     /// Up to here the window doubles.
     threshold: u32,
-    /// What has been delivered since the timed message was sent, while more waited.
+    /// What has been delivered since the timed message was sent, while the window was in use.
     delivered: u32,
     /// Whether the last round trip has shown nearly no queue.
     is_clear: bool,
+    /// Whether the window has shrunk since it was last unused.
+    is_congested: bool,
     shortest: Span,
     /// The number of the message whose round trip is measured, and when it was sent. [`u64::MAX`] stands for none.
     timed: u64,
@@ -53,6 +55,7 @@ impl Window {
         threshold: u32::MAX,
         delivered: 0,
         is_clear: true,
+        is_congested: false,
         shortest: Span::micros(u64::MAX),
         timed: u64::MAX,
         timed_at: Instant::ORIGIN,
@@ -63,6 +66,13 @@ impl Window {
     #[inline]
     pub const fn bytes(&self) -> u32 {
         self.bytes
+    }
+
+    /// Whether the link has shown that it cannot carry more. Until then, a sender may pass the window with what a client waits for.
+    #[must_use]
+    #[inline]
+    pub const fn is_congested(&self) -> bool {
+        self.is_congested
     }
 
     /// The most bytes of one message. Nothing can overtake a message, so it takes only a part of the allowed queue.
@@ -81,15 +91,13 @@ impl Window {
         }
     }
 
-    /// The peer has confirmed so many bytes, and more wait to be sent.
+    /// The peer has confirmed so many bytes, while the sender has used the window.
     pub fn delivered(&mut self, now: Instant, bytes: u64, timeout: Span) {
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
         self.delivered = self.delivered.saturating_add(bytes);
         // The timed message shows a queue as soon as it is late.
         let waited = if self.timed == u64::MAX { Span::ZERO } else { now.since(self.timed_at) };
         if self.is_clear && self.is_short(waited, timeout) {
-            // A peer can confirm more than was under way, if another member has sent it.
-            let bytes = bytes.min(self.bytes);
             self.grow(if self.bytes < self.threshold { bytes } else { bytes / 8 });
         }
     }
@@ -113,12 +121,14 @@ impl Window {
         self.is_clear = self.is_short(round_trip, timeout);
         if !is_used {
             self.threshold = u32::MAX;
+            self.is_congested = false;
         } else if queue <= allowed {
             self.grow(LEAST);
         } else {
             let time = self.shortest.plus(allowed).times(self.delivered.into());
             let fitting = time.divided(round_trip.as_micros()).as_micros();
-            self.bytes = u32::try_from(fitting).unwrap_or(u32::MAX).min(self.bytes).max(LEAST);
+            self.bytes = u32::try_from(fitting).unwrap_or(u32::MAX).max(LEAST);
+            self.is_congested = true;
         }
         round_trip
     }
@@ -138,6 +148,7 @@ impl Window {
             self.bytes = (self.bytes / 2).max(FITTING);
             self.threshold = self.bytes;
         }
+        self.is_congested = true;
         self.timed = u64::MAX;
     }
 }

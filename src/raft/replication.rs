@@ -11,6 +11,8 @@ use super::{Message, Output, Raft, Role, Snapshot};
 use crate::event::{Event, Ignored};
 use crate::id::{EntryId, Index, Members, Slot, Term};
 use crate::machine::Outbox;
+use crate::pace::Window;
+use crate::time::{Instant, Span};
 use core::ops::Range;
 
 impl Raft {
@@ -60,9 +62,8 @@ impl Raft {
             return None;
         }
         if matched > peer.matched {
-            if peer.next <= last && !peer.probing {
-                let bytes = weight(peer.matched, matched.above(peer.matched), out);
-                peer.window.delivered(now, bytes, timeout);
+            if matched < last && !peer.probing {
+                peer.count_delivery(now, matched, last, timeout, out);
             }
             (peer.matched, peer.matched_in) = (matched, round);
         }
@@ -222,12 +223,13 @@ impl Raft {
             return false;
         };
         let last = self.log.last().index;
-        let pace =
-            |peer: &Progress| (peer.probing, peer.waiting, peer.round_sent, peer.window.bytes());
+        let pace = |peer: &Progress| (peer.probing, peer.waiting, peer.round_sent);
+        let window = |peer| self.binding_window(peer).map(Window::bytes);
         let have_all = a.next > last && b.next > last;
         have_all
             || (a.next, a.matched) == (b.next, b.matched)
                 && pace(a) == pace(b)
+                && window(a) == window(b)
                 && a.sending.is_none()
                 && b.sending.is_none()
     }
@@ -276,12 +278,19 @@ impl Raft {
         self.defers_commits && peer.commit_sent >= self.log.configured().at
     }
 
+    /// A follower's window binds what is committed already. Clients wait for the other entries, so they wait for no window to grow.
+    #[inline]
+    fn binding_window<'a>(&self, peer: &'a Progress) -> Option<&'a Window> {
+        (peer.next <= self.commit || peer.window.is_congested()).then_some(&peer.window)
+    }
+
     /// How many more entries may be in flight to a follower (flow control).
     #[inline]
     fn free_window<X: Outbox<Output> + ?Sized>(&self, peer: &Progress, out: &X) -> u64 {
         let (limits, under_way) = (&self.config.limits, peer.next.previous().above(peer.matched));
-        let most = peer.window.bytes().min(limits.window_bytes);
-        if under_way > 0 && weight(peer.matched, under_way, out) >= u64::from(most) {
+        let most =
+            || self.binding_window(peer).map_or(u32::MAX, Window::bytes).min(limits.window_bytes);
+        if under_way > 0 && weight(peer.matched, under_way, out) >= u64::from(most()) {
             return 0;
         }
         (limits.window as u64).saturating_sub(under_way)
@@ -303,7 +312,11 @@ impl Raft {
         count: u64,
         out: &X,
     ) -> u64 {
-        let most = || peer.window.piece().min(self.config.limits.batch_bytes);
+        let most = || {
+            self.binding_window(peer)
+                .map_or(u32::MAX, Window::piece)
+                .min(self.config.limits.batch_bytes)
+        };
         let fits = |count| weight(peer.next.previous(), count, out) <= u64::from(most());
         if count <= 1 || fits(count) {
             return count;
@@ -401,6 +414,23 @@ fn weight<X: Outbox<Output> + ?Sized>(before: Index, count: u64, out: &X) -> u64
 }
 
 impl Progress {
+    /// The follower has acknowledged more entries of a log that ends at `last`.
+    #[inline(never)]
+    fn count_delivery<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Instant,
+        matched: Index,
+        last: Index,
+        timeout: Span,
+        out: &X,
+    ) {
+        let up_to = |index: Index| weight(self.matched, index.above(self.matched), out);
+        let sent = self.next.previous();
+        if sent < last || up_to(sent) >= u64::from(self.window.bytes() / 2) {
+            self.window.delivered(now, up_to(matched.min(sent)), timeout);
+        }
+    }
+
     #[inline]
     fn entries_sent(&mut self, count: u32) {
         if self.probing {

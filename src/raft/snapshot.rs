@@ -40,9 +40,9 @@ pub(super) struct Sending {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum Motion {
     Moving,
-    /// It has got none since the last heartbeat.
+    /// It has got none since the last heartbeat, or none yet.
     Still,
-    /// It has got none between two heartbeats. What it lacks when it answers this round is lost, because the round was sent after it.
+    /// It has got none until the next heartbeat. What it lacks when it answers this round is lost, because the round was sent after it.
     Asked(u64),
 }
 
@@ -50,7 +50,7 @@ impl Sending {
     /// The transfer of this snapshot, which may be a new one.
     pub(super) fn of(sending: Option<Self>, snapshot: &Snapshot) -> Self {
         let digest = snapshot.digest;
-        let new = Self { digest, received: 0, sent: 0, motion: Motion::Moving };
+        let new = Self { digest, received: 0, sent: 0, motion: Motion::Still };
         sending.filter(|it| it.digest == digest).unwrap_or(new)
     }
 
@@ -198,7 +198,9 @@ impl Raft {
         let peer = self.record_reply(from, term, round, out)?;
         let sending = peer.sending.filter(|it| it.digest == digest && received <= size)?;
         let sent = if received > sending.received {
-            peer.window.delivered(now, received.saturating_sub(sending.received).into(), timeout);
+            // The follower has more than was sent if another leader has begun the transfer.
+            let bytes = received.min(sending.sent).saturating_sub(sending.received);
+            peer.window.delivered(now, bytes.into(), timeout);
             sending.sent.max(received)
         } else if sending.is_final(round) {
             if received < sending.sent {

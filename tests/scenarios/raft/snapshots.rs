@@ -147,8 +147,12 @@ fn a_reply_about_another_snapshot_is_ignored() {
         }
     };
     c.flights.clear();
-    let Message::Chunk { term, digest, round, .. } = part else { panic!() };
-    let answer = |digest| Message::Received { term, digest, received: 256, round };
+    let Message::Chunk { term, digest, .. } = part else { panic!() };
+    c.ring(0);
+    let Some(Message::Chunk { round, .. }) = c.newest(0, 2) else { panic!() };
+    c.flights.clear();
+    // The answer to that heartbeat says that the later chunks are lost.
+    let answer = |digest| Message::Received { term, digest, received: 0, round };
     c.say(2, 0, answer(digest + 1));
     assert_eq!(c.newest(0, 2), None);
     c.say(2, 0, answer(digest));

@@ -168,8 +168,11 @@ fn entries_beside_a_transfer(limits: Limits) -> usize {
 
 // Otherwise the follower would have to start again with the next snapshot, forever.
 #[test]
-fn a_leader_that_sends_a_snapshot_compacts_only_when_its_log_is_three_quarters_full() {
-    assert_eq!(entries_beside_a_transfer(Limits { runs: 4, ..BOARD }), BOARD.entries / 4 * 3);
+fn a_leader_that_sends_a_snapshot_compacts_only_when_its_log_is_seven_eighths_full() {
+    assert_eq!(
+        entries_beside_a_transfer(Limits { runs: 4, batch: 4, ..BOARD }),
+        BOARD.entries / 8 * 7
+    );
 }
 
 // Otherwise a follower that never stores the snapshot would stop the group.
