@@ -7,6 +7,7 @@ use crate::bounded::List;
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Index};
 use crate::machine::Outbox;
+use crate::pace::Retry;
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
@@ -29,12 +30,15 @@ struct Knowledge {
     requests: usize,
 }
 
+/// A decree is repeated after at most so many election timeouts.
+const LONGEST_PAUSE: u64 = 4;
+
 /// What a member has sent to the council. A decree is repeated until the next one replaces it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Decrees {
     /// The number of the last decree, and when it is sent again.
     last: u64,
-    repeat_at: Instant,
+    retry: Retry,
     /// The time of the group when this member left the epoch. Nothing lowers it within an epoch.
     left_at: Stamp,
     /// What it knew when it first read that time, and when it last did so with more knowledge. An opening may rest on any of its reports,
@@ -52,7 +56,7 @@ pub(super) struct Decrees {
 impl Decrees {
     pub(super) const NONE: Self = Self {
         last: 0,
-        repeat_at: Instant::ORIGIN,
+        retry: Retry::between(Span::ZERO, Span::ZERO),
         left_at: Stamp::ZERO,
         readings: None,
         known_since: None,
@@ -61,17 +65,19 @@ impl Decrees {
         named: 0,
     };
 
-    /// Whether this decree is to be sent now. If so, it is due again after `timeout`.
+    /// Whether this decree is to be sent now. It is due again after `timeout`, and then ever later.
     fn take_due(&mut self, now: Instant, sequence: u64, timeout: Span) -> bool {
-        let is_due = sequence != self.last || now >= self.repeat_at;
-        if is_due {
-            (self.last, self.repeat_at) = (sequence, now.after(timeout));
+        if sequence != self.last {
+            self.last = sequence;
+            self.retry = Retry::between(timeout, timeout.times(LONGEST_PAUSE));
+            self.retry.begin(now);
+            return true;
         }
-        is_due
+        self.retry.take_due(now)
     }
 
-    pub(super) const fn repeat_at(&self) -> Instant {
-        self.repeat_at
+    pub(super) fn repeat_at(&self) -> Instant {
+        self.retry.due()
     }
 
     fn raise_time(&mut self, now: Instant, time: Stamp, known: u32, expects: bool) {

@@ -47,6 +47,20 @@ impl Retry {
         }
     }
 
+    /// Whether the message is to be sent again now. If so, this counts as its repetition.
+    pub fn take_due(&mut self, now: Instant) -> bool {
+        let is_due = now >= self.due();
+        if is_due {
+            self.repeat(now);
+        }
+        is_due
+    }
+
+    /// The next wait is as short as the first, because the reason for the silence may have ended.
+    pub const fn end_back_off(&mut self) {
+        self.doublings = 0;
+    }
+
     /// The message is answered. The answer to a repeated one gives no sample, because it may belong to any copy. The longer wait then stays
     /// for the next message, or a round trip above the first wait could never be measured (Karn's algorithm).
     pub fn answered(&mut self, now: Instant) {

@@ -48,8 +48,8 @@ pub struct Config {
     /// change to the next view. This bounds the harm of a primary that is slow, but just not slow
     /// enough to be replaced. `None`: without limit.
     pub turn: Option<Span>,
-    /// The retransmission interval: how often a member sends its status, so that others retransmit
-    /// what it lacks.
+    /// The shortest retransmission interval: how soon a member that makes no progress sends its status, so that others retransmit
+    /// what it lacks. The interval grows with the measured round trips, and with each repetition.
     pub resend: Span,
     /// How far the stamp of a proposal may be ahead of this member's clock. It may be behind by
     /// this and `timeout`; in a [`Council`](crate::council::Council) whose state measures time, it may be at most this before the

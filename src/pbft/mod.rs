@@ -103,6 +103,7 @@ mod ordering;
 mod output;
 #[cfg(feature = "alloc")]
 mod owned;
+mod pace;
 mod payloads;
 mod requests;
 mod stamps;
@@ -136,6 +137,7 @@ use crate::limits::MOST;
 use crate::machine::Outbox;
 use crate::time::{Instant, Span, Wall};
 use durability::Disk;
+use pace::Pace;
 use requests::Requests;
 use status::Heard;
 use window::Window;
@@ -216,9 +218,7 @@ pub struct Pbft {
     new_view_due: Option<Instant>,
     /// When the turn of the present primary ends. Set with the first value that it gets committed.
     turn_ends: Option<Instant>,
-    /// When the next status is due, and how many were sent since something last changed.
-    resend_at: Option<Instant>,
-    repeats: u8,
+    pace: Pace,
     /// The last status of each other member.
     heard: List<Heard, { MOST.members }>,
     /// The position of the newest state that the host has.
@@ -274,8 +274,7 @@ impl Pbft {
             failed_views: 0,
             new_view_due: None,
             turn_ends: None,
-            resend_at: None,
-            repeats: 0,
+            pace: Pace::new(&config),
             heard: List::new(),
             stored: low,
             disk: Disk::new(config.boot),

@@ -5,10 +5,10 @@
 //! it only to the members that have not answered with an equal one. If it lacks something itself,
 //! it repeats its status to all.
 //!
-//! **The interval** is [`Config::resend`](super::Config::resend) while a client's request waits or
-//! while this member fetches a state. Otherwise it doubles with each status, up to a minute, until
-//! something changes. So a member that is unreachable costs one message a minute, and when it
+//! **Statuses become rarer** until something changes: see `pace`. So a member that is unreachable costs one message a minute, and when it
 //! returns, it learns within a minute, or with the first request, that it is behind.
+//!
+//! **Only the status is repeated unasked.** Votes, payloads and the messages of a view change go to a member whose status shows that it lacks them.
 //!
 //! **Votes are retransmitted only to a member whose status shows no progress,** and then until it has caught up. Under load, the votes
 //! that a member lacks are usually queued, and copies would add to the load.
@@ -18,6 +18,7 @@
 //! since a member answers each other member with its status at most once in each timeout.
 
 use super::message::{Message, Phase, Status, Vote};
+use super::pace::Need;
 use super::{Output, Pbft, ViewState, window};
 use crate::event::Ignored;
 use crate::id::{Index, Members, Slot, View};
@@ -26,9 +27,6 @@ use crate::time::{Instant, Span};
 
 /// The number of positions for which votes are retransmitted in answer to one status.
 pub(super) const BURST: usize = 16;
-
-/// The longest interval between two statuses.
-const LONGEST: Span = Span::secs(60);
 
 /// The last status of another member, and how it was answered.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -52,10 +50,19 @@ pub(super) struct Progress {
     status: Status,
     is_urgent: bool,
     lacks_something: bool,
+    stage: Stage,
+}
+
+/// How far this member has got with the first position that it has not both prepared and committed.
+#[derive(PartialEq, Eq)]
+struct Stage {
+    after: Index,
+    has_voted: bool,
+    has_prepared: bool,
 }
 
 impl Pbft {
-    /// Sends this member's status, and its view-change message while it waits for a new view.
+    /// Sends this member's status.
     pub(super) fn retransmit<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         if let Some(stable) = self.stable_ahead {
             // The commits up to there have not arrived since the last status, and the others may
@@ -66,26 +73,21 @@ impl Pbft {
         self.announced.payload_requested = self.window.low();
         let to = self.status_receivers();
         if !to.is_empty() {
-            if self.view_state == ViewState::Changing && self.announced.view {
-                out.push(Output::SendViewChange { to });
-            }
             out.push(Output::Send { to, message: Message::Status(self.status()) });
         }
-        self.repeats = self.repeats.saturating_add(1);
-        let pause = if self.is_urgent() {
-            self.config.resend
-        } else if to.is_empty() {
-            LONGEST
-        } else {
-            self.config.resend.times(1 << self.repeats.min(32)).min(LONGEST)
+        let need = match to {
+            _ if self.is_urgent() => Need::Urgent,
+            Members::NONE => Need::Nobody,
+            _ if self.lacks_something() => Need::Own,
+            _ => Need::Others,
         };
-        self.resend_at = Some(self.now.after(pause));
+        self.pace.sent(self.now, need, &self.config);
     }
 
     /// The members that the next status is for: all after a change, or while this member lacks
     /// something; otherwise those whose last status differs from its own.
     fn status_receivers(&self) -> Members {
-        if self.repeats == 0 || self.lacks_something() {
+        if self.pace.repeats() == 0 || self.lacks_something() {
             return self.others();
         }
         let mine = self.status();
@@ -111,18 +113,36 @@ impl Pbft {
     }
 
     pub(super) fn progress(&self) -> Progress {
+        let after = self.committed.min(self.prepared);
         Progress {
             status: self.status(),
             is_urgent: self.is_urgent(),
             lacks_something: self.lacks_something(),
+            stage: Stage {
+                after,
+                has_voted: self.announced.voted > after,
+                has_prepared: self.prepared > after,
+            },
         }
     }
 
-    /// Makes the next status due within the retransmission interval, and for all members.
-    pub(super) fn send_status_soon(&mut self) {
-        let soon = self.now.after(self.config.resend);
-        self.resend_at = self.resend_at.map(|at| at.min(soon));
-        self.repeats = 0;
+    /// Sets the time of the next status by what a step has changed.
+    pub(super) fn plan_status(&mut self, before: &Progress) {
+        let after = self.progress();
+        let view_of = |it: &Progress| (it.status.view, it.status.is_active);
+        if view_of(&after) != view_of(before) {
+            self.pace.forget_estimate(&self.config);
+            self.pace.hasten(self.now, &self.config);
+        } else if after.stage != before.stage {
+            self.pace.postpone(self.now, before.stage.has_voted, &self.config);
+        } else if after != *before {
+            self.pace.hasten(self.now, &self.config);
+        }
+    }
+
+    /// Whether this is the last status that a member has sent. Its signature then needs no check: anybody could replay the first copy.
+    pub(crate) fn has_heard(&self, from: Slot, message: &Message) -> bool {
+        self.heard.iter().any(|it| it.from == from && Message::Status(it.status) == *message)
     }
 
     fn status(&self) -> Status {
@@ -147,7 +167,7 @@ impl Pbft {
     ) -> Result<(), Ignored> {
         let is_repeated = self.note_status(from, status);
         if !is_repeated && status != self.status() {
-            self.send_status_soon();
+            self.pace.hasten(self.now, &self.config);
         }
         if !self.may_answer(from) {
             return Err(Ignored::NoRoom);
@@ -199,7 +219,7 @@ impl Pbft {
             let reached = |it: &Status| it.committed.min(it.prepared);
             // A missing vote counts as lost if this member had sent it before the peer's previous status arrived.
             // It also does if this member has made no progress for a whole interval.
-            let is_late = reached(&status) < known.voted || self.repeats > 1;
+            let is_late = reached(&status) < known.voted || self.pace.repeats() > 1;
             known.needs_votes =
                 is_late && (known.needs_votes || reached(&status) <= reached(&before));
             known.voted = self.announced.voted;
@@ -246,8 +266,10 @@ impl Pbft {
                 break;
             };
             let vote = Vote { phase: Phase::Prepare, view: self.view, index, value };
-            out.push(Output::Send { to, message: Message::Vote(vote) });
-            if index <= self.announced.prepared {
+            if index > status.prepared {
+                out.push(Output::Send { to, message: Message::Vote(vote) });
+            }
+            if index > status.committed && index <= self.announced.prepared {
                 let vote = Vote { phase: Phase::Commit, ..vote };
                 out.push(Output::Send { to, message: Message::Vote(vote) });
             }
@@ -338,8 +360,9 @@ impl Pbft {
         self.requests.restart_timers(Instant::ORIGIN);
         self.new_view_due = self.new_view_due.map(|_| Instant::ORIGIN);
         self.turn_ends = self.turn_ends.map(|_| Instant::ORIGIN);
-        self.resend_at = self.resend_at.map(|_| Instant::ORIGIN);
-        self.repeats = 0;
+        if self.pace.due().is_some() {
+            self.pace.start(Instant::ORIGIN, &self.config);
+        }
         self.heard.clear();
         self
     }

@@ -23,7 +23,7 @@ impl Machine for Pbft {
         if self.stopped.is_some() {
             return None;
         }
-        let resend = self.resend_at.unwrap_or(Instant::ORIGIN);
+        let resend = self.pace.due().unwrap_or(Instant::ORIGIN);
         let request = self.requests.deadline(self.timeout()).filter(|_| self.is_active());
         let others = [self.new_view_due, self.turn_ends, request, self.stamp_due()];
         Some(others.into_iter().flatten().fold(resend, Instant::min))
@@ -74,9 +74,7 @@ impl Pbft {
             self.note_known(known);
         }
         self.settle(out);
-        if self.progress() != before {
-            self.send_status_soon();
-        }
+        self.plan_status(&before);
         Ok(())
     }
 
@@ -108,16 +106,16 @@ impl Pbft {
         let seen = self.now;
         self.now = seen.max(now.mono);
         self.wall = now.wall;
-        let Some(due) = self.deadline().filter(|_| self.resend_at.is_some()) else {
+        let Some(due) = self.deadline().filter(|_| self.pace.due().is_some()) else {
             // In the first step: send the status at once, so that messages from before a restart
             // are retransmitted.
-            self.resend_at = Some(self.now);
+            self.pace.start(self.now, &self.config);
             return;
         };
         let late = self.now.since(due.max(seen));
         if late > self.config.timeout {
             out.event(Event::Overslept { late });
-            (self.resend_at, self.repeats) = (Some(self.now), 0);
+            self.pace.start(self.now, &self.config);
             self.requests.restart_timers(self.now);
             self.new_view_due = self.new_view_due.map(|_| self.now.after(self.timeout()));
         }
@@ -131,7 +129,7 @@ impl Pbft {
         } else if self.is_active() {
             self.check_requests(out);
         }
-        if self.resend_at.is_some_and(|at| self.now >= at) {
+        if self.pace.due().is_some_and(|at| self.now >= at) {
             self.retransmit(out);
         }
     }

@@ -19,6 +19,7 @@ use crate::bounded::Map;
 use crate::certificates::{Signed, Vault};
 use crate::id::{Members, Slot};
 use crate::limits::MOST;
+use crate::pace::Retry;
 use crate::pbft::{Config, Message, Scope};
 use crate::time::Instant;
 
@@ -29,10 +30,31 @@ const fn is_vote<P>(signed: &Signed<Message, P>) -> bool {
     matches!(signed.what, Message::Vote(_) | Message::Checkpoint(_))
 }
 
+/// The timer of a node that asks the members of a council until they answer.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct Questions(Option<Retry>);
+
+impl Questions {
+    /// The first question is due at once.
+    pub(crate) fn due(&self) -> Instant {
+        self.0.as_ref().map_or(Instant::ORIGIN, Retry::due)
+    }
+
+    /// A question is sent.
+    pub(crate) fn ask(&mut self, now: Instant, config: &Config) {
+        match &mut self.0 {
+            Some(retry) => retry.repeat(now),
+            None => {
+                self.0.insert(Retry::between(config.resend, config.timeout.divided(2))).begin(now)
+            }
+        }
+    }
+}
+
 /// The state of a member that asks.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Joining {
-    asked_at: Option<Instant>,
+    questions: Questions,
     /// Whether a message of any kind and of any council proves a loss.
     pub is_new: bool,
     /// When each other member was first heard, if it may be a program that ignores the question.
@@ -45,13 +67,13 @@ pub struct Joining {
 impl Joining {
     /// When to [ask](Self::ask) again.
     #[must_use]
-    pub fn deadline(&self, config: &Config) -> Instant {
-        self.asked_at.map_or(Instant::ORIGIN, |it| it.after(config.resend))
+    pub fn deadline(&self) -> Instant {
+        self.questions.due()
     }
 
     /// The members that the host must ask now.
     pub fn ask(&mut self, now: Instant, config: &Config) -> Members {
-        self.asked_at = Some(now);
+        self.questions.ask(now, config);
         config.members.without(config.me).minus(self.answered)
     }
 

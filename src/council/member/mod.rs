@@ -30,6 +30,7 @@ pub use executed::LastRequest;
 pub use host::{
     CheckedRequest, Decoded, Host, Packet, Payload, PayloadBytes, Record, SignedRequest, Sizes,
 };
+pub(crate) use joining::Questions;
 pub use joining::{Joining, Scoped, Witness};
 pub use quota::Quota;
 pub use recovery::ReplayError;
@@ -37,12 +38,13 @@ pub use states::Part;
 
 use super::{Council, Input};
 use crate::bounded::{List, Map};
-use crate::certificates::{SignedStable, Vault};
+use crate::certificates::{Checked, Signed, SignedStable, Vault};
 use crate::id::{ClientId, Digest, Index, Members, Slot};
 use crate::limits::{COUNCIL_STATE, IS_INLINE, MOST, REQUESTS, inline};
 use crate::machine::Machine;
 use crate::membership::{Detector, detector};
-use crate::pbft::Checkpoint;
+use crate::pace::Retry;
+use crate::pbft::{Checkpoint, Message};
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now};
 use executed::Executed;
@@ -85,9 +87,13 @@ pub struct CouncilMember<S: StateMachine, P, Q> {
     states: Map<Index, (Checkpoint, StateBytes), STATES>,
     /// The payloads that the machine has asked for since the last step.
     wanted: List<Digest, PAYLOADS>,
-    /// The payloads that this member requests from others, and when it last did.
+    /// The payloads that this member requests from others, and when it does so again.
     missing: Map<Digest, (), PAYLOADS>,
-    asked_at: Instant,
+    asking: Retry,
+    /// When to look after the primary and the state that is fetched, if this member waits for either.
+    looks_at: Option<Instant>,
+    /// This member's last status. A repetition has the same signature.
+    status: Option<Checked<Signed<Message, P>>>,
     /// While this is set, a primary proposes only in [`release`](Self::release).
     pub gathers: bool,
     /// What each member was sent lately because it had asked for it.
@@ -135,7 +141,9 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             states: Map::new(),
             wanted: List::new(),
             missing: Map::new(),
-            asked_at: Instant::ORIGIN,
+            asking: Retry::between(config.resend, config.timeout.divided(2)),
+            looks_at: None,
+            status: None,
             gathers: false,
             served: Map::new(),
             fetch: None,
@@ -172,19 +180,32 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
 
     /// When to call [`tick`](Self::tick). A machine that has stopped has no deadline.
     pub fn deadline(&self) -> Option<Instant> {
-        self.detector.deadline().into_iter().chain([self.council.deadline()?]).min()
+        let machine = self.council.deadline()?;
+        let all = [self.detector.deadline(), self.payloads_due(), self.looks_at];
+        Some(all.into_iter().flatten().fold(machine, Instant::min))
     }
 
     /// Handles the passing of time.
     pub fn tick(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
         self.feed(now, Input::Tick, host);
         self.check_primary(now, host);
-        let config = self.council.pbft().config();
-        let (pause, timeout) = (config.resend, config.timeout);
+        let timeout = self.council.pbft().config().timeout;
         // A member that has not asked for this long no longer lacks anything.
         self.served.retain(|_, it| now.mono < it.last().after(timeout));
-        if now.mono >= self.asked_at.after(pause) {
-            self.request_missing(now, host);
+        if self.payloads_due().is_some_and(|at| now.mono >= at) {
+            self.repeat_missing(now, host);
+        }
+        if self.looks_at.take_if(|at| now.mono >= *at).is_some() {
+            self.request_states(now, host);
+        }
+        self.plan_look(now);
+    }
+
+    /// The failure detector must begin to watch a primary soon, however rare the statuses have become.
+    fn plan_look(&mut self, now: Now) {
+        let pbft = self.council.pbft();
+        if pbft.waits_for_primary() || self.council.fetching().next().is_some() {
+            self.looks_at.get_or_insert(now.mono.after(pbft.config().resend));
         }
     }
 

@@ -69,12 +69,16 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
 
     fn send(&mut self, to: Members, message: Message, host: &mut impl Host<S, P, Q>) {
         // A message that is sent again has the same signature.
-        let signed = self.vault.said(self.me(), message).unwrap_or_else(|| {
+        let status = self.status.clone().filter(|it| it.what == message);
+        let signed = status.or_else(|| self.vault.said(self.me(), message)).unwrap_or_else(|| {
             let signed = host.signer().sign_message(message);
             // This member's own signature is part of its certificates.
             let _ = self.vault.keep(&signed);
             signed
         });
+        if matches!(message, Message::Status(_)) {
+            self.status = Some(signed.clone());
+        }
         let payload = match message {
             Message::Vote(Vote { phase: Phase::Prepare, value, .. })
                 if self.council.pbft().primary() == self.me() =>

@@ -8,7 +8,7 @@ use crate::council::{Council, Input};
 use crate::id::{Digest, Index, Members, Slot};
 use crate::limits::{IS_INLINE, SLOTS};
 use crate::state_machine::StateMachine;
-use crate::time::Now;
+use crate::time::{Instant, Now};
 
 impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// Whether this member may vote for a payload without the word of others.
@@ -33,6 +33,9 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         let Some(at) = pbft.position_of(digest).or(claimed) else { return };
         let Some(is_new) = self.hold(digest, at, bytes, host) else { return };
         self.missing.remove(&digest);
+        // The others still answer, so the remaining payloads may be on their way.
+        self.asking.end_back_off();
+        self.asking.begin(now.mono);
         if is_new {
             self.write_payload(at, bytes, host);
         }
@@ -157,9 +160,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
                 let _ = self.step(now, input, host);
             }
             for &digest in missing.iter() {
-                if self.missing.insert(digest, ()) == Ok(None) {
-                    host.send(Members::only(slot), Packet::NeedPayload(digest));
-                }
+                self.request_payload(now, Members::only(slot), digest, host);
             }
         }
     }
@@ -189,25 +190,53 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn load_payload(&mut self, now: Now, digest: Digest, host: &mut impl Host<S, P, Q>) {
         let Some(decoded) = &self.payloads.get(&digest).and_then(|it| host.decode(&it.1)) else {
-            let _ = self.missing.insert(digest, ());
-            return self.request_missing(now, host);
+            return self.request_payload(now, self.others(), digest, host);
         };
         self.announce_twins(now, decoded, host);
         // Refused only by a machine that has stopped.
         let _ = self.step(now, Input::Payload { digest, requests: &decoded.requests }, host);
     }
 
-    /// Requests all missing payloads and states from the other members.
-    pub(super) fn request_missing(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
-        self.asked_at = now.mono;
+    /// Requests a payload, unless it is requested already.
+    fn request_payload(
+        &mut self,
+        now: Now,
+        from: Members,
+        digest: Digest,
+        host: &mut impl Host<S, P, Q>,
+    ) {
+        if self.missing.is_full() {
+            self.forget_missing();
+        }
+        if self.missing.is_empty() {
+            self.asking.end_back_off();
+            self.asking.begin(now.mono);
+        }
+        if self.missing.insert(digest, ()) == Ok(None) {
+            host.send(from, Packet::NeedPayload(digest));
+        }
+    }
+
+    /// When to request the missing payloads again.
+    pub(super) fn payloads_due(&self) -> Option<Instant> {
+        (!self.missing.is_empty()).then(|| self.asking.due())
+    }
+
+    /// Requests all missing payloads again, from all other members.
+    pub(super) fn repeat_missing(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
+        self.asking.repeat(now.mono);
+        self.forget_missing();
+        self.missing.iter().for_each(|it| host.send(self.others(), Packet::NeedPayload(*it.0)));
+    }
+
+    /// Stops requesting the payloads that are no longer needed.
+    fn forget_missing(&mut self) {
         self.missing.retain(|it, ()| {
             let works_on = self.council.pbft().works_on(*it);
             let is_needed = works_on || !self.council.pbft().claimants(*it).is_empty();
             (works_on && self.council.payload(*it).is_none())
                 || (is_needed && self.payloads.get(it).is_none())
         });
-        self.missing.iter().for_each(|it| host.send(self.others(), Packet::NeedPayload(*it.0)));
-        self.request_states(now, host);
     }
 }
 

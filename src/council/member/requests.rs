@@ -104,9 +104,14 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             .map(|it| it.1.number().1)
     }
 
+    /// The newest request of a client that this member holds.
+    pub(crate) fn request_of(&self, client: ClientId) -> Option<&Q> {
+        self.requests.get(&client).map(|it| &it.1)
+    }
+
     /// Whether the host has checked this very request before.
     pub(crate) fn has_request(&self, signed: &Q) -> bool {
-        self.requests.get(&signed.number().0).is_some_and(|it| it.1 == *signed)
+        self.request_of(signed.number().0) == Some(signed)
     }
 
     /// Drops the request of a client, because it is outdated or the client's key has changed.

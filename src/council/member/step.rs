@@ -78,6 +78,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         if restored.is_some() {
             self.executed.follow(self.council.clients());
         }
+        self.plan_look(now);
         self.note_executed(restored.unwrap_or(before), host);
         Ok(())
     }
@@ -115,7 +116,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
                     }
                 }),
                 Output::Payload { digest, .. } => drop(self.wanted.push(digest)),
-                Output::Fetch(_) => self.request_missing(now, host),
+                Output::Fetch(_) => self.request_states(now, host),
             }
         }
         host.stepped(&self.council);

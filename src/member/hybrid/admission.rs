@@ -6,7 +6,7 @@ use super::messages::Topic;
 use super::{Hybrid, Phase};
 use crate::certificates::Signed;
 use crate::codec::{Malformed, decode_all};
-use crate::council::member::{Joining, Scoped};
+use crate::council::member::{Joining, Questions, Scoped};
 use crate::group::Mode;
 use crate::group::wiring::Governing;
 use crate::id::{Members, NodeId, Slot};
@@ -16,7 +16,6 @@ use crate::member::records::Kind;
 use crate::member::{Keys, State};
 use crate::pbft::Message;
 use crate::quorum;
-use crate::time::Instant;
 
 impl<S: State, K: Keys> Hybrid<S, K> {
     /// The phase in which a member with a seat begins in the present council.
@@ -25,7 +24,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         let charter = self.constitution().charter();
         let was_member = charter.former().contains(ring.me);
         let has_new_owner = charter.members().contains(ring.me) && !was_member;
-        let leaving = Phase::Leaving(Members::NONE, Instant::ORIGIN);
+        let leaving = Phase::Leaving(Members::NONE, Questions::default());
         // The charter may have given the slot to a successor, while its council still needs this member.
         match slot_among(&ring.nodes, me).map(|it| ring.bounds.members.contains(it)) {
             Some(true) if self.has_joined => Phase::Beginning(self.generations.joined_with),
@@ -41,8 +40,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         let (now, council) = (cx.now.mono, self.council.council());
         let (config, nodes) = (council.pbft().config(), council.state());
         match &mut self.phase {
-            Phase::Outside(at) if *at <= now => {
-                *at = now.after(config.resend);
+            Phase::Outside(questions) if questions.due() <= now => {
+                questions.ask(now, config);
                 self.introduce_myself(cx);
             }
             Phase::Asking(it) if it.has_quorum(now, config) => {
@@ -51,7 +50,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                     (true, cx.record(Kind::Joined, encoding!(())));
                 self.phase = Phase::Beginning(self.generations.joined_with);
             }
-            Phase::Asking(it) if it.deadline(config) <= now => {
+            Phase::Asking(it) if it.deadline() <= now => {
                 nodes.tell(it.ask(now, config), Topic::Question(self.host.ring.generation()), cx);
             }
             Phase::Beginning(record) if cx.journal.is_durable(*record) => {
@@ -65,8 +64,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             {
                 self.phase = Phase::Left;
             }
-            Phase::Leaving(holders, at) if *at <= now => {
-                *at = now.after(config.resend);
+            Phase::Leaving(holders, questions) if questions.due() <= now => {
+                questions.ask(now, config);
                 nodes.tell(
                     config.members.minus(*holders),
                     Topic::MayLeave(nodes.charter().opening().epoch),

@@ -318,9 +318,11 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         if !self.council.wants(from, &Packet::Message(&signed, None)) {
             return Ok(());
         }
-        Recall { ring, vault: self.council.vault() }
-            .check_sender((signed.what.into(), from, &signed.signature))
-            .map_err(|_| Malformed)?;
+        if !self.council.council().pbft().has_heard(from, &signed.what) {
+            Recall { ring, vault: self.council.vault() }
+                .check_sender((signed.what.into(), from, &signed.signature))
+                .map_err(|_| Malformed)?;
+        }
         let payload = match signed.what {
             Message::Vote(it) if self.council.is_proposal(from, &signed.what) => ring
                 .check_payload(

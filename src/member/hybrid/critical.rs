@@ -163,7 +163,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         self.council.on_request(cx.now, from, it, &mut self.host.with(cx));
     }
 
-    /// Signs a request of this member, and submits it.
+    /// Submits a request of this member. A repetition keeps its signature.
     #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn submit_decree(
         &mut self,
@@ -174,7 +174,12 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         let ring = &self.host.ring;
         let client = client_of(ring.me);
         let request = SignedDecree { client, sequence, salt: Attempt::NONE, decree, proof: () };
-        let (_, signed) = request.sign(&ring.keys, ring.scope.configuration);
+        let is_same =
+            |it: &&SignedDecree<_>| it.sequence == sequence && it.decree == request.decree;
+        let signed = match self.council.request_of(client).filter(is_same) {
+            Some(it) => it.clone(),
+            None => request.sign(&ring.keys, ring.scope.configuration).1,
+        };
         self.submit(signed, cx);
     }
 

@@ -29,7 +29,7 @@ use super::requests::{Caller, NeedEnd, SignedDecree};
 use super::{Keys, Mode, RecoverError, State, Status, Stop, keys::HashOf};
 use crate::bounded::{List, apart};
 use crate::codec::Malformed;
-use crate::council::member::{CouncilMember, Joining};
+use crate::council::member::{CouncilMember, Joining, Questions};
 use crate::group::wiring::{Governing, Wiring};
 use crate::group::{self, Group};
 use crate::id::{EntryId, Members, NodeId, Slot};
@@ -102,14 +102,14 @@ pub struct Hybrid<S: State, K: Keys> {
 #[allow(clippy::large_enum_variant, reason = "without an allocator, bytes must be inline")]
 enum Phase {
     /// No council that it knows has it as a member. It asks its contacts again then.
-    Outside(Instant),
+    Outside(Questions),
     /// Its files are new, and it asks whether it has taken part before.
     Asking(Joining),
     /// It begins once this record is durable.
     Beginning(u64),
     Running,
     /// It was removed, and serves the others until a quorum of them holds the opening. These have said so; it asks the rest again then.
-    Leaving(Members, Instant),
+    Leaving(Members, Questions),
     Left,
     Stopped(Stop),
 }
@@ -313,14 +313,14 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
 
     fn deadline(&self) -> Option<Instant> {
         let own = match &self.phase {
-            Phase::Outside(at) => return Some(*at),
-            Phase::Asking(it) => return Some(it.deadline(self.council.council().pbft().config())),
+            Phase::Outside(it) => return Some(it.due()),
+            Phase::Asking(it) => return Some(it.deadline()),
             Phase::Beginning(_) | Phase::Left | Phase::Stopped(_) => return None,
             Phase::Running if self.errands.decree.is_some() => Some(Instant::ORIGIN),
             Phase::Running => {
                 self.council.deadline().into_iter().chain(self.agreement.deadline()).min()
             }
-            Phase::Leaving(_, at) => Some(*at),
+            Phase::Leaving(_, it) => Some(it.due()),
         };
         [own, self.group.deadline(), self.wiring.gathers_until].into_iter().flatten().min()
     }

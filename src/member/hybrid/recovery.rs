@@ -11,7 +11,7 @@ use super::{CouncilOf, Hybrid, Phase};
 use crate::bounded::apart;
 use crate::certificates::{Bounds, Verify};
 use crate::codec::{Codec, Malformed, decode_all};
-use crate::council::member::{SHORT_WINDOW, Sizes, detector};
+use crate::council::member::{Questions, SHORT_WINDOW, Sizes, detector};
 use crate::council::{self, Council};
 use crate::group::wiring::{Governing, Wiring};
 use crate::group::{self, Group};
@@ -27,7 +27,7 @@ use crate::member::{Config, ConfigError, Keys, RecoverError, State, log};
 use crate::membership::Detector;
 use crate::pbft::{self, Checkpoint, Scope};
 use crate::raft::Raft;
-use crate::time::{Instant, Span};
+use crate::time::Span;
 
 /// A part of a state takes a round trip. A longer one would overflow the receive buffer of a socket.
 pub(super) fn sizes(config: &Config) -> Sizes {
@@ -206,7 +206,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 callers: Callers::default(),
             },
             generations: Generations::new(seated_in.unwrap_or(0), &own.config),
-            phase: seated_in.map_or(Phase::Outside(Instant::ORIGIN), |_| Phase::Beginning(0)),
+            phase: seated_in.map_or(Phase::Outside(Questions::default()), |_| Phase::Beginning(0)),
             has_joined: false,
             agreement: own.config.agreement::<S, _>(me),
             errands: Errands::default(),

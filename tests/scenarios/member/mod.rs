@@ -15,6 +15,7 @@ mod merging;
 mod newcomers;
 mod outcomes;
 mod raft;
+mod repetitions;
 mod replacements;
 mod settings;
 mod shared_memory;

@@ -255,8 +255,7 @@ impl<S: Service> Member<S> {
     #[must_use]
     pub fn deadline(&self) -> Option<Instant> {
         if let Some(joining) = &self.joining {
-            return Some(joining.rule.deadline(self.council().pbft().config()))
-                .filter(|_| !self.has_lost_disk);
+            return Some(joining.rule.deadline()).filter(|_| !self.has_lost_disk);
         }
         // A machine that has stopped has no deadline.
         self.agreement.deadline().into_iter().chain([self.core.deadline()?]).min()

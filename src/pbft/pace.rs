@@ -1,0 +1,117 @@
+//! When the next status is due. A status makes the others retransmit, so it must not be sent for votes that are merely late.
+//!
+//! | what has happened | the status is due |
+//! |---|---|
+//! | the oldest open position has advanced by a phase | one wait later, but at most a timeout after the first change that no status has shown |
+//! | anything else has changed, here or at another member | within one wait |
+//! | a status was sent | twice as late each time: up to half a timeout while a client or a fetch waits, and else up to a minute |
+//!
+//! The wait is what a quorum has lately needed for a phase: at least [`Config::resend`], and at most a quarter of the timeout. A quorum needs no
+//! liar, so only a lying primary can lengthen it. Each change of the view forgets the estimate. No timer that ends a view depends on it.
+//!
+//! **Rejected design:** *an estimate for each member.* A status goes to all and has no answer that names it, and a member drops the votes
+//! that come after a quorum's.
+
+use super::Config;
+use crate::pace::Retry;
+use crate::time::{Instant, Span};
+
+/// The longest interval between two statuses.
+const LONGEST: Span = Span::secs(60);
+
+/// Who waits for the effect of a status.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Need {
+    /// All members have an equal status.
+    Nobody,
+    /// Only other members may lack something.
+    Others,
+    /// This member lacks something.
+    Own,
+    /// A client's request waits, or the host fetches a state.
+    Urgent,
+}
+
+/// The timer of a member's statuses.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Pace {
+    retry: Retry,
+    /// `None` before the first step.
+    due: Option<Instant>,
+    /// When the first change happened that no status has shown.
+    changed_at: Instant,
+    /// How many statuses were sent since the last change.
+    repeats: u8,
+}
+
+impl Pace {
+    pub(super) const fn new(config: &Config) -> Self {
+        Self {
+            retry: Retry::between(config.resend, LONGEST),
+            due: None,
+            changed_at: Instant::ORIGIN,
+            repeats: 0,
+        }
+    }
+
+    pub(super) const fn due(&self) -> Option<Instant> {
+        self.due
+    }
+
+    pub(super) const fn repeats(&self) -> u8 {
+        self.repeats
+    }
+
+    /// Forgets all, and makes a status due now.
+    pub(super) const fn start(&mut self, now: Instant, config: &Config) {
+        *self = Self { due: Some(now), changed_at: now, ..Self::new(config) };
+    }
+
+    /// The view has changed.
+    pub(super) const fn forget_estimate(&mut self, config: &Config) {
+        self.retry = Self::new(config).retry;
+    }
+
+    /// Something has changed.
+    pub(super) fn hasten(&mut self, now: Instant, config: &Config) {
+        if core::mem::take(&mut self.repeats) > 0 {
+            self.changed_at = now;
+        }
+        self.retry.end_back_off();
+        let soon = now.after(self.first_wait(config));
+        self.due = self.due.map(|at| at.min(soon));
+    }
+
+    /// The oldest open position has advanced. `is_answer` says that a quorum has followed this member's vote.
+    pub(super) fn postpone(&mut self, now: Instant, is_answer: bool, config: &Config) {
+        if is_answer {
+            // A later answer may be the effect of the first status. Losses must not pass for a long round trip.
+            self.retry.answered(now.min(self.retry.due()));
+        }
+        self.retry.begin(now);
+        self.hasten(now, config);
+        let later = now.after(self.first_wait(config)).min(self.changed_at.after(config.timeout));
+        self.due = self.due.map(|at| if at <= now { at } else { later });
+    }
+
+    /// The status was due, and is sent to all that need it.
+    pub(super) fn sent(&mut self, now: Instant, need: Need, config: &Config) {
+        // The others retransmit only after a second status, which shows that there is no progress.
+        let is_first = self.repeats == 0 && matches!(need, Need::Own | Need::Urgent);
+        if !is_first {
+            self.retry.repeat(now);
+        }
+        self.repeats = self.repeats.saturating_add(1);
+        let wait = match need {
+            _ if is_first => self.first_wait(config),
+            Need::Urgent => self.retry.wait().min(config.timeout.divided(2)),
+            Need::Own | Need::Others => self.retry.wait(),
+            Need::Nobody => LONGEST,
+        };
+        self.due = Some(now.after(wait));
+    }
+
+    fn first_wait(&self, config: &Config) -> Span {
+        self.retry.wait().min(config.timeout.divided(4)).max(config.resend)
+    }
+}
