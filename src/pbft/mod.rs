@@ -93,6 +93,7 @@
 
 mod checkpoint;
 mod config;
+mod copies;
 pub mod durability;
 mod encoding;
 pub mod evidence;
@@ -219,6 +220,10 @@ pub struct Pbft {
     /// When the turn of the present primary ends. Set with the first value that it gets committed.
     turn_ends: Option<Instant>,
     pace: Pace,
+    /// When this member's status last changed, or it last voted.
+    advanced_at: Instant,
+    /// Whether it sends a probe before it retransmits. See `copies`.
+    asks_first: bool,
     /// The last status of each other member.
     heard: List<Heard, { MOST.members }>,
     /// The position of the newest state that the host has.
@@ -275,6 +280,8 @@ impl Pbft {
             new_view_due: None,
             turn_ends: None,
             pace: Pace::new(&config),
+            advanced_at: Instant::ORIGIN,
+            asks_first: false,
             heard: List::new(),
             stored: low,
             disk: Disk::new(config.boot),

@@ -8,9 +8,6 @@
 //!
 //! The wait is what a quorum has lately needed for a phase: at least [`Config::resend`], and at most a quarter of the timeout. A quorum needs no
 //! liar, so only a lying primary can lengthen it. Each change of the view forgets the estimate. No timer that ends a view depends on it.
-//!
-//! **Rejected design:** *an estimate for each member.* A status goes to all and has no answer that names it, and a member drops the votes
-//! that come after a quorum's.
 
 use super::Config;
 use crate::pace::Retry;

@@ -1,5 +1,5 @@
 //! Retransmission: members send each other their status, and a member that has got further
-//! retransmits what the sender lacks. A retransmitted message is identical to the first one.
+//! retransmits what the sender lacks. `copies` has that answer.
 //!
 //! **An idle group is silent.** After each change a member sends its status once. It then repeats
 //! it only to the members that have not answered with an equal one. If it lacks something itself,
@@ -10,38 +10,35 @@
 //!
 //! **Only the status is repeated unasked.** Votes, payloads and the messages of a view change go to a member whose status shows that it lacks them.
 //!
-//! **Votes are retransmitted only to a member whose status shows no progress,** and then until it has caught up. Under load, the votes
+//! **Votes are retransmitted only to a member whose status shows no progress,** and then until it lacks less than one burst. Under load, the votes
 //! that a member lacks are usually queued, and copies would add to the load.
 //!
 //! **A repeated status is a question**: its sender lacks this member's status, or what this member
 //! would retransmit. So it is answered even by a member that is silent. An answer gets no answer,
 //! since a member answers each other member with its status at most once in each timeout.
 
+use super::copies::{BURST, Way};
 use super::message::{Message, Phase, Status, Vote};
 use super::pace::Need;
-use super::{Output, Pbft, ViewState, window};
+use super::{Output, Pbft, window};
 use crate::event::Ignored;
-use crate::id::{Index, Members, Slot, View};
+use crate::id::{Index, Members, Slot};
 use crate::machine::Outbox;
-use crate::time::{Instant, Span};
-
-/// The number of positions for which votes are retransmitted in answer to one status.
-pub(super) const BURST: usize = 16;
+use crate::time::Instant;
 
 /// The last status of another member, and how it was answered.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Heard {
-    from: Slot,
-    status: Status,
-    /// When it was last sent what it lacks.
-    answered: Option<Instant>,
+    pub(super) from: Slot,
+    pub(super) status: Status,
+    pub(super) way: Way,
     /// When it was last sent this member's status as an answer.
     told: Option<Instant>,
     /// The last position for which this member had sent a vote when the status arrived.
     voted: Index,
     /// Whether votes are retransmitted to it, and whether checkpoints are.
-    needs_votes: bool,
-    needs_checkpoints: bool,
+    pub(super) needs_votes: bool,
+    pub(super) needs_checkpoints: bool,
 }
 
 /// What this member has, and what it waits for. After each change it sends its status to all.
@@ -51,6 +48,7 @@ pub(super) struct Progress {
     is_urgent: bool,
     lacks_something: bool,
     stage: Stage,
+    voted: Index,
 }
 
 /// How far this member has got with the first position that it has not both prepared and committed.
@@ -118,6 +116,7 @@ impl Pbft {
             status: self.status(),
             is_urgent: self.is_urgent(),
             lacks_something: self.lacks_something(),
+            voted: self.announced.voted,
             stage: Stage {
                 after,
                 has_voted: self.announced.voted > after,
@@ -129,13 +128,19 @@ impl Pbft {
     /// Sets the time of the next status by what a step has changed.
     pub(super) fn plan_status(&mut self, before: &Progress) {
         let after = self.progress();
+        if after == *before {
+            return;
+        }
+        self.advanced_at = self.now;
         let view_of = |it: &Progress| (it.status.view, it.status.is_active);
         if view_of(&after) != view_of(before) {
             self.pace.forget_estimate(&self.config);
+            // The first copy of the view-change or new-view message is under way.
+            self.heard.iter_mut().for_each(|it| it.way.retry.begin(self.now));
             self.pace.hasten(self.now, &self.config);
         } else if after.stage != before.stage {
             self.pace.postpone(self.now, before.stage.has_voted, &self.config);
-        } else if after != *before {
+        } else {
             self.pace.hasten(self.now, &self.config);
         }
     }
@@ -158,70 +163,41 @@ impl Pbft {
         }
     }
 
-    /// Retransmits what another member lacks, at most twice in each retransmission interval.
+    /// Answers a status, at most twice in each retransmission interval.
     pub(super) fn on_status<X: Outbox<Output> + ?Sized>(
         &mut self,
         from: Slot,
         status: Status,
         out: &mut X,
     ) -> Result<(), Ignored> {
+        let is_first = self.heard.iter().all(|it| it.from != from);
         let is_repeated = self.note_status(from, status);
         if !is_repeated && status != self.status() {
             self.pace.hasten(self.now, &self.config);
         }
-        if !self.may_answer(from) {
-            return Err(Ignored::NoRoom);
-        }
-        let to = Members::only(from);
         if is_repeated && self.may_tell(from) {
-            out.push(Output::Send { to, message: Message::Status(self.status()) });
+            let message = Message::Status(self.status());
+            out.push(Output::Send { to: Members::only(from), message });
         }
-        let heard = self.heard.iter().find(|it| it.from == from);
-        let (needs_votes, needs_checkpoints) =
-            heard.map_or((true, true), |it| (it.needs_votes, it.needs_checkpoints));
-        if needs_checkpoints && status.stable < self.window.low() {
-            out.push(Output::SendStable { to, stable: self.stable });
-        }
-        let is_here = |it: &&(Slot, super::Checkpoint)| it.0 == self.config.me;
-        if let Some((_, mine)) = self.checkpoints.iter().find(is_here).filter(|_| needs_checkpoints)
-        {
-            out.push(Output::Send { to, message: Message::Checkpoint(*mine) });
-        }
-        // If the primary has sent it another new-view message, the two are evidence against the
-        // primary.
-        let has_other_new_view = self.is_active() && status.changes != self.begun_by;
-        let is_behind = status.view < self.view
-            || (status.view == self.view && (!status.is_active || has_other_new_view));
-        let is_written = self.disk.is_durable(self.view_write);
-        match self.view_state {
-            ViewState::Active if is_behind && is_written && self.view > View::ZERO => {
-                out.push(Output::SendNewView { to });
-            }
-            ViewState::Changing
-                if is_behind
-                    && is_written
-                    && !(status.view == self.view && status.changes.contains(self.config.me)) =>
-            {
-                out.push(Output::SendViewChange { to });
-            }
-            ViewState::Active if status.view == self.view && needs_votes => {
-                self.retransmit_votes(to, &status, out);
-            }
-            _ => {}
-        }
-        Ok(())
+        self.answer_status(from, is_first, &mut |it| out.push(it))
     }
 
     /// Stores a member's status, and returns whether it is the same as its last one.
     fn note_status(&mut self, from: Slot, status: Status) -> bool {
+        let mine = self.status();
         if let Some(known) = self.heard.iter_mut().find(|it| it.from == from) {
             let before = core::mem::replace(&mut known.status, status);
             let reached = |it: &Status| it.committed.min(it.prepared);
             // A missing vote counts as lost if this member had sent it before the peer's previous status arrived.
             // It also does if this member has made no progress for a whole interval.
             let is_late = reached(&status) < known.voted || self.pace.repeats() > 1;
-            known.needs_votes =
-                is_late && (known.needs_votes || reached(&status) <= reached(&before));
+            let has_advanced = reached(&status) > reached(&before);
+            let catches_up =
+                known.needs_votes && known.voted.above(reached(&before)) > BURST as u64;
+            known.needs_votes = is_late && (catches_up || !has_advanced);
+            if (has_advanced && (catches_up || reached(&status) >= known.voted)) || status == mine {
+                known.way.retry.end_back_off();
+            }
             known.voted = self.announced.voted;
             known.needs_checkpoints = status.stable <= before.stable;
             return before == status;
@@ -230,7 +206,7 @@ impl Pbft {
         let _ = self.heard.push(Heard {
             from,
             status,
-            answered: None,
+            way: Way::new(&self.config),
             told: None,
             voted: self.announced.voted,
             needs_votes: true,
@@ -239,41 +215,12 @@ impl Pbft {
         false
     }
 
-    /// Whether it is time to answer a member again.
-    fn may_answer(&mut self, from: Slot) -> bool {
-        let (now, pause) = (self.now, self.config.resend.divided(2));
-        let known = self.heard.iter_mut().find(|it| it.from == from);
-        known.is_some_and(|it| is_over(&mut it.answered, now, pause))
-    }
-
     /// Whether it is time to answer a member with this member's status again.
     fn may_tell(&mut self, from: Slot) -> bool {
-        let (now, pause) = (self.now, self.config.timeout);
-        let known = self.heard.iter_mut().find(|it| it.from == from);
-        known.is_some_and(|it| is_over(&mut it.told, now, pause))
-    }
-
-    /// Retransmits the votes that a member of the same view may lack.
-    fn retransmit_votes<X: Outbox<Output> + ?Sized>(
-        &self,
-        to: Members,
-        status: &Status,
-        out: &mut X,
-    ) {
-        let first = status.committed.min(status.prepared).max(self.window.low());
-        for (index, instance) in self.window.iter_from(first).take(BURST) {
-            let Some(value) = instance.proposal.filter(|_| index <= self.announced.voted) else {
-                break;
-            };
-            let vote = Vote { phase: Phase::Prepare, view: self.view, index, value };
-            if index > status.prepared {
-                out.push(Output::Send { to, message: Message::Vote(vote) });
-            }
-            if index > status.committed && index <= self.announced.prepared {
-                let vote = Vote { phase: Phase::Commit, ..vote };
-                out.push(Output::Send { to, message: Message::Vote(vote) });
-            }
-        }
+        let is_due =
+            |it: &Heard| it.told.is_none_or(|at| self.now >= at.after(self.config.timeout));
+        let known = self.heard.iter_mut().find(|it| it.from == from && is_due(it));
+        known.map(|it| it.told = Some(self.now)).is_some()
     }
 
     /// Whether a message could change anything. Ask this before verifying its signature, which is
@@ -363,16 +310,8 @@ impl Pbft {
         if self.pace.due().is_some() {
             self.pace.start(Instant::ORIGIN, &self.config);
         }
+        self.advanced_at = Instant::ORIGIN;
         self.heard.clear();
         self
     }
-}
-
-/// Whether a pause since `last` is over. If it is, a new one begins.
-fn is_over(last: &mut Option<Instant>, now: Instant, pause: Span) -> bool {
-    let is_over = last.is_none_or(|last| now >= last.after(pause));
-    if is_over {
-        *last = Some(now);
-    }
-    is_over
 }

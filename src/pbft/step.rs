@@ -1,6 +1,6 @@
 //! A step of a member: it passes the input to the rule that handles it, and advances the protocol.
 
-use super::{Input, Known, Message, Output, Pbft, Reach, Verified, status};
+use super::{Input, Known, Message, Output, Pbft, Reach, Verified, copies};
 use crate::event::{Event, Ignored, Stopped, ViewLeft};
 use crate::limits::{Limit, REQUESTS};
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
@@ -35,7 +35,7 @@ impl Machine for Pbft {
         // for each request.
         (self.config.slots as usize)
             .saturating_mul(5)
-            .saturating_add(REQUESTS + status::BURST * 2 + 24)
+            .saturating_add(REQUESTS + copies::BURST * 2 + 24)
     }
 }
 

@@ -3,8 +3,11 @@
 //!
 //! The detector watches the others, and pings them, only while this member waits for the primary. At other
 //! times the machine ignores a suspicion, and an idle group is to be silent.
+//!
+//! Only the primary is pinged again before it has answered. The others show merely whether this member is cut off, and they also answer
+//! its statuses.
 
-use super::{CouncilMember, Host, Packet, SignedRequest};
+use super::{CouncilMember, Host, Packet, SignedRequest, probes};
 use crate::bounded::List;
 use crate::council::Input;
 use crate::id::{Incarnation, Members, NodeId, Slot};
@@ -36,6 +39,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
 
     /// Notes that a message from a member has arrived.
     pub fn note_heard(&mut self, now: Now, from: Slot, host: &mut impl Host<S, P, Q>) {
+        self.pinged = self.pinged.without(from);
         let from = node_of(from);
         // A connection always belongs to the current incarnation, and the first incarnation is 1.
         if let Some(known) = self.detector.incarnation(from) {
@@ -52,6 +56,11 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         sign: Message,
         host: &mut impl Host<S, P, Q>,
     ) {
+        if let Message::Pong { number, .. } = sign
+            && let Some(sent_at) = probes::time_of(number)
+        {
+            return self.on_echo(now, from, sent_at, host);
+        }
         if self.detector.verdict(node_of(from)).is_none() {
             // The detector answers only members that it watches.
             self.watch(now, host);
@@ -77,6 +86,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         if self.council.pbft().waits_for_primary() {
             self.watch(now, host);
         } else {
+            self.pinged = Members::NONE;
             self.sense(now, detector::Input::Peers(&[]), host);
         }
         self.sense(now, detector::Input::Tick, host);
@@ -99,6 +109,13 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             if let Output::Send { to, message } = output {
                 let members = self.council.pbft().config().members;
                 let to: Members = members.iter().filter(|it| node_of(*it) == to).collect();
+                if matches!(message, Message::Ping { .. }) {
+                    let awaited = self.pinged.without(self.council.pbft().primary());
+                    self.pinged = self.pinged.and(to);
+                    if to.minus(awaited).is_empty() {
+                        continue;
+                    }
+                }
                 host.send(to, Packet::Detector(message));
             }
         }

@@ -69,6 +69,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             (payload, signed.what)
         else {
             self.feed(now, Input::Message { message, payload: None }, host);
+            self.send_probe(now, signed.from, host);
             return;
         };
         self.announce_twins(now, decoded, host);

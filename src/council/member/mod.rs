@@ -19,6 +19,7 @@ mod joining;
 mod output;
 mod overflow;
 mod payloads;
+mod probes;
 mod quota;
 mod recovery;
 mod requests;
@@ -72,6 +73,8 @@ pub(crate) type StateBytes = List<u8, COUNCIL_STATE>;
 pub struct CouncilMember<S: StateMachine, P, Q> {
     council: Council<S>,
     detector: Detector,
+    /// The members that were not heard since their last ping.
+    pinged: Members,
     sizes: Sizes,
     vault: Vault<P>,
     /// The payloads by digest, each with the highest position at which it was proposed.
@@ -130,6 +133,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     ) -> Self {
         Self {
             detector,
+            pinged: Members::NONE,
             vault: Vault::without_shares(config),
             council,
             sizes,
@@ -165,6 +169,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// Takes the first step, and continues what was under way before a restart.
     #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub fn begin(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
+        self.council.pbft.ask_first();
         self.sign_view_change(host.signer());
         self.feed(now, Input::Tick, host);
         if let Some(new_view) = self.vault.new_view().map(|it| it.alone()) {
