@@ -76,6 +76,11 @@ impl Decrees {
         self.retry.take_due(now)
     }
 
+    /// Whether a report would now name more requests or commands than the last one. `queued` counts those of the charter.
+    fn has_news(&self, queued: u32) -> bool {
+        self.further.len() > self.named || queued > self.known
+    }
+
     pub(super) fn repeat_at(&self) -> Instant {
         self.retry.due()
     }
@@ -223,6 +228,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         out: &mut GroupOutbox<'_, X>,
     ) {
         let Some(sequence) = self.next_decree() else { return };
+        if self.mode() == Mode::Closed && self.decrees.has_news(self.decided.queued()) {
+            self.decrees.retry.end_back_off();
+        }
         if self.decrees.take_due(now.mono, sequence, self.election_timeout()) {
             if self.mode() == Mode::Closed {
                 let time = self.resuming_wall(now).map_or_else(|| self.report_time(now), Stamp::at);

@@ -42,7 +42,7 @@
 //! - Two contradicting messages of one member are reported as evidence against it. See
 //!   [`Evidence`].
 //! - Members send their status after each change, and the others retransmit what they lack. An idle
-//!   group is silent. See `status`.
+//!   group is silent. See `status`, `pace` and `copies`.
 //!
 //! **Bounds**: with `n` members and a window of `W` positions, a member stores the votes of each
 //! member at each position, and one view-change message (with at most `W` certificates) and one

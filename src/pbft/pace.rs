@@ -21,10 +21,8 @@ const LONGEST: Span = Span::secs(60);
 pub(super) enum Need {
     /// All members have an equal status.
     Nobody,
-    /// Only other members may lack something.
-    Others,
-    /// This member lacks something.
-    Own,
+    /// A member may lack something, but no client waits here.
+    Member,
     /// A client's request waits, or the host fetches a state.
     Urgent,
 }
@@ -94,7 +92,7 @@ impl Pace {
     /// The status was due, and is sent to all that need it.
     pub(super) fn sent(&mut self, now: Instant, need: Need, config: &Config) {
         // The others retransmit only after a second status, which shows that there is no progress.
-        let is_first = self.repeats == 0 && matches!(need, Need::Own | Need::Urgent);
+        let is_first = self.repeats == 0 && need == Need::Urgent;
         if !is_first {
             self.retry.repeat(now);
         }
@@ -102,7 +100,7 @@ impl Pace {
         let wait = match need {
             _ if is_first => self.first_wait(config),
             Need::Urgent => self.retry.wait().min(config.timeout.divided(2)),
-            Need::Own | Need::Others => self.retry.wait(),
+            Need::Member => self.retry.wait(),
             Need::Nobody => LONGEST,
         };
         self.due = Some(now.after(wait));
@@ -110,5 +108,59 @@ impl Pace {
 
     fn first_wait(&self, config: &Config) -> Span {
         self.retry.wait().min(config.timeout.divided(4)).max(config.resend)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::{Members, Slot};
+
+    const CONFIG: Config = Config {
+        timeout: Span::secs(1),
+        resend: Span::millis(100),
+        ..Config::lan(Slot::new(0), Members::first(4), 1)
+    };
+
+    fn at(millis: u64) -> Instant {
+        Instant::ORIGIN.after(Span::millis(millis))
+    }
+
+    /// Lets a phase end at each of these times, and returns how many statuses are sent meanwhile.
+    fn statuses(pace: &mut Pace, ends: impl Iterator<Item = u64>) -> usize {
+        let mut count = 0;
+        for end in ends.map(at) {
+            while let Some(due) = pace.due().filter(|it| *it < end) {
+                pace.sent(due, Need::Urgent, &CONFIG);
+                count += 1;
+            }
+            pace.postpone(end, true, &CONFIG);
+        }
+        count
+    }
+
+    fn started() -> Pace {
+        let mut pace = Pace::new(&CONFIG);
+        pace.start(at(0), &CONFIG);
+        pace
+    }
+
+    #[test]
+    fn a_member_that_advances_slowly_sends_one_status_in_each_timeout() {
+        let count = statuses(&mut started(), (150..30_000).step_by(150));
+        assert!((25..35).contains(&count), "{count}");
+    }
+
+    #[test]
+    fn a_primary_that_delays_each_phase_lengthens_the_wait_only_up_to_its_bound_and_in_its_view() {
+        let mut pace = started();
+        let ends = (0..200).scan(0, |end, nth| {
+            *end += 100 + 5 * nth;
+            Some(*end)
+        });
+        statuses(&mut pace, ends);
+        assert_eq!(pace.first_wait(&CONFIG), Span::millis(250));
+        pace.forget_estimate(&CONFIG);
+        assert_eq!(pace.first_wait(&CONFIG), CONFIG.resend);
     }
 }

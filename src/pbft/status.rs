@@ -76,8 +76,7 @@ impl Pbft {
         let need = match to {
             _ if self.is_urgent() => Need::Urgent,
             Members::NONE => Need::Nobody,
-            _ if self.lacks_something() => Need::Own,
-            _ => Need::Others,
+            _ => Need::Member,
         };
         self.pace.sent(self.now, need, &self.config);
     }
@@ -163,7 +162,7 @@ impl Pbft {
         }
     }
 
-    /// Answers a status, at most twice in each retransmission interval.
+    /// Answers a status with what its sender lacks, and a repeated one with this member's status.
     pub(super) fn on_status<X: Outbox<Output> + ?Sized>(
         &mut self,
         from: Slot,
@@ -175,11 +174,12 @@ impl Pbft {
         if !is_repeated && status != self.status() {
             self.pace.hasten(self.now, &self.config);
         }
+        self.answer_status(from, is_first, &mut |it| out.push(it))?;
         if is_repeated && self.may_tell(from) {
             let message = Message::Status(self.status());
             out.push(Output::Send { to: Members::only(from), message });
         }
-        self.answer_status(from, is_first, &mut |it| out.push(it))
+        Ok(())
     }
 
     /// Stores a member's status, and returns whether it is the same as its last one.

@@ -163,7 +163,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         self.council.on_request(cx.now, from, it, &mut self.host.with(cx));
     }
 
-    /// Submits a request of this member. A repetition keeps its signature.
+    /// Submits a request of this member. A repetition is the first request again, because members keep only one with each number.
     #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn submit_decree(
         &mut self,
@@ -174,9 +174,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         let ring = &self.host.ring;
         let client = client_of(ring.me);
         let request = SignedDecree { client, sequence, salt: Attempt::NONE, decree, proof: () };
-        let is_same =
-            |it: &&SignedDecree<_>| it.sequence == sequence && it.decree == request.decree;
-        let signed = match self.council.request_of(client).filter(is_same) {
+        let signed = match self.council.request_of(client).filter(|it| it.sequence == sequence) {
             Some(it) => it.clone(),
             None => request.sign(&ring.keys, ring.scope.configuration).1,
         };

@@ -53,6 +53,24 @@ fn the_requests_that_all_reports_name_share_an_opening_in_any_order() {
 }
 
 #[test]
+fn a_report_is_repeated_ever_more_rarely_until_it_has_news() {
+    let mut world = reporting();
+    let mut pauses_with_reports = 0;
+    for _ in 0..20 {
+        world.waiting.clear();
+        world.run(150);
+        pauses_with_reports += usize::from(!world.waiting.is_empty());
+    }
+    assert!((4..=7).contains(&pauses_with_reports), "{pauses_with_reports}");
+    for client in (3..8).map(ClientId::new) {
+        world.waiting.clear();
+        arrive(&mut world, client);
+        world.run(200);
+        assert_eq!(world.waiting.len(), 4);
+    }
+}
+
+#[test]
 fn a_later_request_that_only_the_liar_names_is_not_stamped_with_the_earlier_ones() {
     for place in 0..3 {
         let mut world = reporting();
@@ -68,10 +86,11 @@ fn a_later_request_that_only_the_liar_names_is_not_stamped_with_the_earlier_ones
     }
 }
 
-/// The reports that the members send in the next 200 ms.
+/// The reports that the members send within the longest pause between two repetitions.
 fn next_reports(world: &mut World<Custody>) -> Vec<(ClientId, u64, Decree<Command>)> {
     world.waiting.clear();
-    world.run(200);
+    world.run(600);
+    assert_eq!(world.waiting.len(), 4);
     std::mem::take(&mut world.waiting)
 }
 

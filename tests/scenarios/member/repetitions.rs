@@ -89,3 +89,16 @@ fn rare_statuses_do_not_delay_a_view_change() {
     let longest = (0..20).map(view_change).max().unwrap();
     assert!(longest < Span::millis(900), "{longest:?}");
 }
+
+#[test]
+fn a_repeated_status_costs_no_check() {
+    let mut group = started(Span::millis(150), 1);
+    time_of(&mut group, &Request::Critical(add()));
+    group.crash(2);
+    group.crash(3);
+    group.step_user(0, Input::Ask(&Request::Critical(add()))).unwrap();
+    group.run(Span::secs(10));
+    group.hosts[0].most_checks = 0;
+    group.run(Span::secs(3));
+    assert_eq!(group.hosts[0].most_checks, 0);
+}
