@@ -17,6 +17,9 @@ use crate::machine::Outbox;
 use crate::pace::Window;
 use core::ops::Range;
 
+/// About how many bytes a chunk takes on the link beside its content.
+const AROUND_CHUNK: u32 = 100;
+
 /// A snapshot that this member is receiving.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Incoming {
@@ -56,10 +59,12 @@ impl Sending {
 
     /// The bytes of the next chunk. The range is empty if the follower may get none now.
     pub(super) fn next_chunk(self, size: u32, window: &Window, limits: &Limits) -> Range<u32> {
-        if self.sent.saturating_sub(self.received) >= window.bytes().min(limits.window_bytes) {
+        let length = window.piece().min(limits.chunk.try_into().unwrap_or(u32::MAX));
+        let chunks = window.bytes().div_ceil(length.saturating_add(AROUND_CHUNK));
+        let most = chunks.saturating_mul(length).min(window.bytes()).min(limits.window_bytes);
+        if self.sent.saturating_sub(self.received) >= most {
             return self.received..self.received;
         }
-        let length = window.piece().min(limits.chunk.try_into().unwrap_or(u32::MAX));
         self.sent..self.sent.saturating_add(length).min(size)
     }
 
@@ -198,9 +203,14 @@ impl Raft {
         let peer = self.record_reply(from, term, round, out)?;
         let sending = peer.sending.filter(|it| it.digest == digest && received <= size)?;
         let sent = if received > sending.received {
-            // The follower has more than was sent if another leader has begun the transfer.
-            let bytes = received.min(sending.sent).saturating_sub(sending.received);
-            peer.window.delivered(now, bytes.into(), timeout);
+            // The follower has more than was sent if another leader has begun the transfer. This leader's chunks may still wait then.
+            if received <= sending.sent {
+                peer.window.delivered(
+                    now,
+                    received.saturating_sub(sending.received).into(),
+                    timeout,
+                );
+            }
             sending.sent.max(received)
         } else if sending.is_final(round) {
             if received < sending.sent {

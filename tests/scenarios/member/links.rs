@@ -266,3 +266,26 @@ fn a_leader_says_so_if_the_link_is_too_slow_for_the_load() {
     run.catch_up(Span::secs(10));
     assert!(run.count(|it| matches!(it, Event::TooSlow { .. })) > 0);
 }
+
+#[test]
+fn short_chunks_leave_room_for_heartbeats() {
+    type Group = Sandbox<Raft<Depot>>;
+    let config = Group::config(3)
+        .with_limits(Limits { entries: 64, runs: 16, batch: 4, chunk: 64, ..SERVER })
+        .with_election_timeout(Span::millis(250));
+    let mut group = Group::new(&config, Depot { commands: 0, ballast: 20_000 }, 1).unwrap();
+    let command = Request::Normal(Vec::new());
+    group.ask(0, &command).unwrap();
+    let leader = super::leader(&group);
+    let late = (leader + 1) % 3;
+    group.crash(late);
+    (0..200).for_each(|_| _ = group.ask(0, &command));
+    group.hosts[leader].link = Link { latency: Span::ZERO, rate: Some(22_000), queue: 32_000 };
+    group.notes = Some(Vec::new());
+    group.start(late).unwrap();
+    group.run(Span::secs(5));
+    assert!(group.members().all(|it| it.state().commands == 201));
+    let is_election =
+        |it: &Note<_>| matches!(it, Note::Output(Output::Event(Event::Elected { .. })));
+    assert!(!group.notes.unwrap().iter().any(|it| is_election(&it.1)));
+}
