@@ -101,6 +101,10 @@ impl Pbft {
         } else if !way.retry.take_due(now) {
             return Err(Ignored::NoRoom);
         }
+        if most_probes == 0 {
+            // Without probes nothing measures the way, and only the statuses become rarer.
+            way.retry.end_back_off();
+        }
         if is_clear || way.probes >= most_probes {
             way.probes = 0;
             self.copy_for(from, send);
