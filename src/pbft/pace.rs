@@ -4,9 +4,9 @@
 //! |---|---|
 //! | the oldest open position has advanced by a phase | one wait later, but at most a timeout after the first change that no status has shown |
 //! | anything else has changed, here or at another member | within one wait |
-//! | a status was sent | twice as late each time: up to half a timeout while a client or a fetch waits, and else up to a minute |
+//! | a status was sent | twice as late each time: up to a minute. While a client or a fetch waits, up to a fifth of the timeout at first, and then up to half |
 //!
-//! The wait is what a quorum has lately needed for a phase: at least [`Config::resend`], and at most a quarter of the timeout. A quorum needs no
+//! The wait is what a quorum has lately needed for a phase: at least [`Config::resend`], and at most a fifth of the timeout. A quorum needs no
 //! liar, so only a lying primary can lengthen it. Each change of the view forgets the estimate. No timer that ends a view depends on it.
 
 use super::Config;
@@ -15,6 +15,10 @@ use crate::time::{Instant, Span};
 
 /// The longest interval between two statuses.
 const LONGEST: Span = Span::secs(60);
+
+/// So many urgent statuses come at short intervals. Members refuse a proposal that is much older than a timeout, so a lost one must arrive
+/// before that.
+const ATTEMPTS: u8 = 7;
 
 /// Who waits for the effect of a status.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -73,7 +77,7 @@ impl Pace {
             self.changed_at = now;
         }
         self.retry.end_back_off();
-        let soon = now.after(self.first_wait(config));
+        let soon = now.after(self.short_wait(config));
         self.due = self.due.map(|at| at.min(soon));
     }
 
@@ -85,7 +89,7 @@ impl Pace {
         }
         self.retry.begin(now);
         self.hasten(now, config);
-        let later = now.after(self.first_wait(config)).min(self.changed_at.after(config.timeout));
+        let later = now.after(self.short_wait(config)).min(self.changed_at.after(config.timeout));
         self.due = self.due.map(|at| if at <= now { at } else { later });
     }
 
@@ -98,7 +102,7 @@ impl Pace {
         }
         self.repeats = self.repeats.saturating_add(1);
         let wait = match need {
-            _ if is_first => self.first_wait(config),
+            Need::Urgent if self.repeats <= ATTEMPTS => self.short_wait(config),
             Need::Urgent => self.retry.wait().min(config.timeout.divided(2)),
             Need::Member => self.retry.wait(),
             Need::Nobody => LONGEST,
@@ -106,8 +110,8 @@ impl Pace {
         self.due = Some(now.after(wait));
     }
 
-    fn first_wait(&self, config: &Config) -> Span {
-        self.retry.wait().min(config.timeout.divided(4)).max(config.resend)
+    fn short_wait(&self, config: &Config) -> Span {
+        self.retry.wait().min(config.timeout.divided(5)).max(config.resend)
     }
 }
 
@@ -159,8 +163,8 @@ mod tests {
             Some(*end)
         });
         statuses(&mut pace, ends);
-        assert_eq!(pace.first_wait(&CONFIG), Span::millis(250));
+        assert_eq!(pace.short_wait(&CONFIG), Span::millis(200));
         pace.forget_estimate(&CONFIG);
-        assert_eq!(pace.first_wait(&CONFIG), CONFIG.resend);
+        assert_eq!(pace.short_wait(&CONFIG), CONFIG.resend);
     }
 }

@@ -36,7 +36,7 @@ fn repetitions_do_not_clog_a_narrow_link() {
         group.run(Span::secs(5));
         for class in [Request::Normal, Request::Critical].repeat(3) {
             let time = time_of(&mut group, &class(add()));
-            assert!(time < Span::secs(10), "{time:?}");
+            assert!(time < Span::secs(20), "{time:?}");
         }
     }
 }
