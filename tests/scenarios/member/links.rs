@@ -210,9 +210,7 @@ fn assert_catches_up<M: DepotMode>(case: Case) {
         "{} members, {case:?}: {percent} % of the bytes, {time:?} of {allowed:?}, {elections} elections, load {load}",
         M::FOUNDERS
     );
-    if std::env::var_os("LOOK").is_none() {
-        assert!(percent <= 130 && time <= allowed && elections == 0);
-    }
+    assert!(percent <= 130 && time <= allowed && elections == 0);
 }
 
 #[test]
@@ -244,7 +242,7 @@ fn assert_ends<M: DepotMode>(case: Case) {
     let time = run.catch_up(longest);
     let percent = run.percent_sent();
     println!("{} members, {case:?}: {percent} % of the bytes, {time:?}", M::FOUNDERS);
-    assert!(time < longest || std::env::var_os("LOOK").is_some());
+    assert!(time < longest);
 }
 
 #[test]
