@@ -14,13 +14,15 @@ impl<S: StateMachine> Council<S> {
     /// The next position to execute and its value, if it is committed.
     pub(super) fn next(&self) -> Option<(Index, Value)> {
         let index = self.executed.next();
-        self.committed.get(&index).map(|value| (index, *value))
+        let value = self.backlog.get(index).map(|it| &it.value).or(self.committed.get(&index));
+        value.map(|value| (index, *value))
     }
 
     /// Executes committed positions in order, one in each step. So the host can take a snapshot,
     /// and answer reads, from the state after exactly that position.
     pub(super) fn execute<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
         self.has_more = false;
+        self.backlog.continue_from(self.base());
         let stable = self.pbft.stable();
         let low = stable.checkpoint.index;
         if self.diverged_at.is_some_and(|at| at <= low) || !self.can_continue_from(self.executed) {
@@ -51,9 +53,10 @@ impl<S: StateMachine> Council<S> {
     }
 
     /// Whether this member can continue from the state at a position. Below the stable checkpoint
-    /// this requires the next payload to be available here, since the other members may have
+    /// this requires the next payload after the backlog to be available here, since the other members may have
     /// deleted it.
-    fn can_continue_from(&self, from: Index) -> bool {
+    fn can_continue_from(&self, state: Index) -> bool {
+        let from = self.backlog.reach(state);
         let is_here = |it: &Value| it.is_null() || self.payloads.get(it.digest).is_some();
         from >= self.pbft.stable().checkpoint.index
             || self.committed.get(&from.next()).is_some_and(is_here)
@@ -78,7 +81,8 @@ impl<S: StateMachine> Council<S> {
         let was_measuring = self.is_measuring();
         let mut known_since = now.mono;
         if !value.is_null() {
-            let Some(batch) = self.payloads.get(value.digest) else {
+            let earlier = self.backlog.get(index).map(|it| &it.batch);
+            let Some(batch) = earlier.or(self.payloads.get(value.digest)) else {
                 if self.payload_requested < index {
                     self.payload_requested = index;
                     out.push(Output::Payload { index, digest: value.digest });
@@ -116,7 +120,10 @@ impl<S: StateMachine> Council<S> {
                     return false;
                 }
                 self.answers.remember(client, Answer { sequence, at: self.at, response });
-                out.push(Output::Reply { client });
+                // An answer names its request, and the host no longer knows the names in the backlog.
+                if earlier.is_none() {
+                    out.push(Output::Reply { client });
+                }
             }
         }
         self.executed = index;
@@ -144,7 +151,8 @@ impl<S: StateMachine> Council<S> {
     /// Removes executed requests from the pool and stops their timers.
     fn finish_requests<X: Outbox<Output> + ?Sized>(&mut self, now: Now, value: Value, out: &mut X) {
         let mut done: List<Digest, { crate::limits::MOST.batch }> = List::new();
-        if let Some(batch) = self.payloads.get(value.digest) {
+        let earlier = self.backlog.get(self.executed).map(|it| &it.batch);
+        if let Some(batch) = earlier.or(self.payloads.get(value.digest)) {
             for request in batch.iter() {
                 if let Some(digest) = self.pool.forget(request.client, request.sequence) {
                     // The list has room for a whole batch.

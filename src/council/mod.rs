@@ -38,6 +38,7 @@
 //! | Restart with [`Council::replay`], then [`Council::recover`], then the new-view message. | The member forgets its votes, its state or its view. |
 //! | Refuse a client's command that raises the [rules number](crate::rules). | Older members cannot follow. |
 
+mod backlog;
 mod execute;
 mod input;
 pub(crate) mod member;
@@ -71,6 +72,7 @@ use crate::limits::SLOTS;
 use crate::pbft::{self, MOST_STAMPS, Pbft, Stable, Value};
 use crate::state_machine::{Position, StateMachine};
 use crate::time::Instant;
+use backlog::Backlog;
 use payloads::Payloads;
 use request::Pool;
 use session::{Answers, term_of};
@@ -115,6 +117,7 @@ pub struct Council<S: StateMachine> {
     /// the state that is being fetched, if that is lower. At most as many as the window has
     /// positions.
     committed: Map<Index, Value, SLOTS>,
+    backlog: Backlog<S::Command>,
     /// The last position executed, and the log position of the last command.
     executed: Index,
     at: Position,
@@ -162,6 +165,7 @@ impl<S: StateMachine> Council<S> {
             pool: Pool::new(),
             payloads: Payloads::new(),
             committed: Map::new(),
+            backlog: Backlog::new(),
             executed: floor.index,
             at: Position {
                 entry: EntryId::new(term_of(config.epoch), Index::ZERO),

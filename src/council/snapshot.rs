@@ -41,6 +41,12 @@ impl<S: StateMachine> Council<S> {
         self.fetching.into_iter().chain(stable).map(|it| it.checkpoint)
     }
 
+    /// Gives up an older state than that of the stable checkpoint.
+    #[cfg(feature = "alloc")]
+    pub(crate) fn fetch_stable_state(&mut self) {
+        self.fetching = self.fetching.map(|_| self.pbft.stable());
+    }
+
     pub(super) fn restore<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,

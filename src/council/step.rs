@@ -78,19 +78,22 @@ impl<S: StateMachine> Council<S> {
     ) -> Result<(), Refused> {
         let known = self.known(now.mono, &input);
         let reach = self.reach(now.mono);
-        let from = self.fetching.map_or(self.executed, |it| it.checkpoint.index);
+        let from = self.base();
         let Self { pbft, committed, diverged_at, .. } = self;
         let most = pbft.config().slots as usize;
         let mut outbox =
             ProtocolOutbox { out, committed, diverged_at, from, most, has_advanced: false };
         pbft.step_knowing(now, input, (known, reach), &mut outbox)?;
-        let has_advanced = outbox.has_advanced;
-        if has_advanced {
-            let (pbft, committed) = (&self.pbft, &self.committed);
-            let is_committed = |digest| committed.iter().any(|(_, value)| value.digest == digest);
-            self.payloads.keep_only(|it| pbft.works_on(it) || is_committed(it));
+        if outbox.has_advanced {
+            self.forget_payloads();
         }
         Ok(())
+    }
+
+    /// Discards the payloads that neither the protocol nor a committed value needs.
+    pub(super) fn forget_payloads(&mut self) {
+        let is_committed = |digest| self.committed.values().any(|it| it.digest == digest);
+        self.payloads.keep_only(|it| self.pbft.works_on(it) || is_committed(it));
     }
 
     /// If an input brings a proposal and its payload together: since when this member knows the requests that would be executed.

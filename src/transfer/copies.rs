@@ -111,6 +111,12 @@ impl<const N: usize> Copies<N> {
         self.of
     }
 
+    /// Whether a source has been sending the state since before the last review, and has not finished.
+    #[must_use]
+    pub fn is_under_way(&self) -> bool {
+        self.copies.values().any(|it| it.at_review > it.at_start && it.received() > it.at_review)
+    }
+
     /// The number of bytes that this source has sent without a gap.
     #[must_use]
     pub fn received(&self, source: Slot) -> usize {

@@ -31,7 +31,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             // A client is told if its request comes too late. A member that forwards it is not.
             Packet::Request(it) => !self.others().contains(from) || self.is_open(it.number()),
             Packet::Payload(digest, _) => match Part::named(*digest) {
-                Some(part) => self.wants_part(from, part),
+                Some(part) => self.wants_part(part),
                 None => self.missing.get(digest).is_some(),
             },
             Packet::State(checkpoint, _) => self.council.fetching().any(|it| it == *checkpoint),

@@ -11,6 +11,8 @@
 //! - `Council` executes one position in each step, so that the host can read the state at exactly that position. Before the first
 //!   later request, all members apply what is due by time, such as leases that ran out.
 
+#[cfg(feature = "alloc")]
+mod chunks;
 mod detection;
 mod executed;
 mod host;
@@ -48,11 +50,13 @@ use crate::time::{Instant, Now};
 use executed::Executed;
 use overflow::Overflow;
 use quota::Served;
-use states::Fetch;
 
 /// How many windows of payloads are held before any are removed. Beside those that the machine works on,
 /// there are payloads that were voted for in earlier views, and members may still claim them.
 const WINDOWS: usize = 4;
+
+/// For how many timeouts a member waits for the word of another one about a state.
+const PATIENCE: u64 = 4;
 
 /// The window of a council that governs a Raft log. Without an allocator, a member has room for no larger one.
 pub const SHORT_WINDOW: u32 = 4;
@@ -92,10 +96,8 @@ pub struct CouncilMember<S: StateMachine, P, Q> {
     pub gathers: bool,
     /// What each member was sent lately because it had asked for it.
     served: Map<Slot, Served, { MOST.members }>,
-    /// The state that is being fetched in parts.
-    fetch: Option<Fetch>,
-    /// The members that have sent a wrong state, or one too slowly.
-    slow: Members,
+    #[cfg(feature = "alloc")]
+    transfers: chunks::Transfers,
 }
 
 impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
@@ -138,8 +140,8 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             asked_at: Instant::ORIGIN,
             gathers: false,
             served: Map::new(),
-            fetch: None,
-            slow: Members::NONE,
+            #[cfg(feature = "alloc")]
+            transfers: chunks::Transfers::default(),
         }
     }
 
@@ -182,7 +184,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         let config = self.council.pbft().config();
         let (pause, timeout) = (config.resend, config.timeout);
         // A member that has not asked for this long no longer lacks anything.
-        self.served.retain(|_, it| now.mono < it.last().after(timeout));
+        self.served.retain(|_, it| now.mono < it.last().after(timeout.times(PATIENCE)));
         if now.mono >= self.asked_at.after(pause) {
             self.request_missing(now, host);
         }

@@ -131,6 +131,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     fn drop_old(&mut self, host: &mut impl Host<S, P, Q>) {
         let low = self.council.pbft().stable().checkpoint.index;
         host.window_moved(low);
+        self.council.extend_backlog(|it| self.payloads.get(&it).map_or(0, |it| it.1.len()));
         self.payloads.retain(|it, (at, _)| *at > low || is_needed(&self.council, *it));
         self.forget_requests();
         // A member that fetches a state may take longer than until the next checkpoint is stable.

@@ -43,13 +43,14 @@ pub(super) struct Served {
     payloads: Quota,
     /// The position of the state that it was sent last, and when.
     pub(super) state: Option<(Index, Instant)>,
-    /// Whether it has asked for a part of a state.
+    /// Whether it has asked for a numbered part of a state, and whether for the bytes after an offset.
     pub(super) takes_parts: bool,
+    pub(super) takes_offsets: bool,
 }
 
 impl Served {
     pub(super) const fn none_at(now: Instant) -> Self {
-        Self { payloads: Quota::full_at(now), state: None, takes_parts: false }
+        Self { payloads: Quota::full_at(now), state: None, takes_parts: false, takes_offsets: false }
     }
 
     /// Whether the member may be sent so many bytes. Counts them.

@@ -1,25 +1,29 @@
 //! States of checkpoints: kept for members that lack one, and fetched from them.
 //!
-//! A short state is sent as one packet. A long one would not fit into a frame, and would keep other packets
-//! waiting, so it is fetched in parts, one after the other. Only the digest of the whole state is proved, so:
-//!
-//! - **All parts come from one member.** If the whole is wrong, or comes too slowly, that member lies or is
-//!   overloaded, and the next one is asked. So each of the `f` liars delays the fetch once.
-//!
-//! A part is requested and sent like a payload, under a digest that names the part. Members of the first release
-//! ignore such a request, and send a state only as a whole.
+//! A member without an allocator asks for the whole state, which fits into one packet. Any other member fetches it in `chunks`. Members of
+//! earlier releases ask for a long state in numbered parts of a fixed length.
 
 use super::{CouncilMember, Host, Packet, Served, SignedRequest, StateBytes};
 use crate::bounded::List;
 use crate::council::Input;
 use crate::id::{Digest, Index, Members, Slot};
-use crate::limits::{COUNCIL_STATE, IS_INLINE, by_backend};
+use crate::limits::IS_INLINE;
 use crate::pbft::Checkpoint;
 use crate::state_machine::StateMachine;
-use crate::time::{Instant, Now};
+use crate::time::Now;
 
-/// The beginning of each digest that names a part. The digests of payloads are random.
-const MARK: [u8; 8] = *b"stateprt";
+/// The beginnings of the digests that name a part. The digests of payloads are random.
+const NUMBERED: [u8; 8] = *b"stateprt";
+const AT_OFFSET: [u8; 8] = *b"statebyt";
+
+/// Where a part begins.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Start {
+    /// After so many parts of the fixed length.
+    Nth(u64),
+    /// After so many bytes.
+    Offset(u64),
+}
 
 /// A part of a state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -27,142 +31,60 @@ pub struct Part {
     index: Index,
     /// The beginning of the state's digest.
     state: [u8; 8],
-    nth: u64,
+    pub(super) start: Start,
 }
 
 impl Part {
-    fn new(of: &Checkpoint, nth: u64) -> Self {
+    pub(super) fn new(of: &Checkpoint, start: Start) -> Self {
         let state = of.state.bytes().first_chunk().copied().unwrap_or_default();
-        Self { index: of.index, state, nth }
+        Self { index: of.index, state, start }
+    }
+
+    pub(super) fn is_of(self, checkpoint: &Checkpoint) -> bool {
+        Self::new(checkpoint, self.start) == self
     }
 
     /// The part that a digest names.
     #[must_use]
     pub fn named(digest: Digest) -> Option<Self> {
         let (chunks, _) = digest.bytes().as_chunks::<8>();
-        let &[MARK, index, state, nth] = chunks else { return None };
-        let (index, nth) = (Index::new(u64::from_le_bytes(index)), u64::from_le_bytes(nth));
-        Some(Self { index, state, nth })
+        let &[mark, index, state, number] = chunks else { return None };
+        let start = match mark {
+            NUMBERED => Start::Nth(u64::from_le_bytes(number)),
+            AT_OFFSET => Start::Offset(u64::from_le_bytes(number)),
+            _ => return None,
+        };
+        Some(Self { index: Index::new(u64::from_le_bytes(index)), state, start })
     }
 
-    fn name(self) -> Digest {
-        let chunks = [MARK, self.index.number().to_le_bytes(), self.state, self.nth.to_le_bytes()];
+    pub(super) fn name(self) -> Digest {
+        let index = self.index.number().to_le_bytes();
+        let chunks = match self.start {
+            Start::Nth(nth) => [NUMBERED, index, self.state, nth.to_le_bytes()],
+            Start::Offset(offset) => [AT_OFFSET, index, self.state, offset.to_le_bytes()],
+        };
         let mut bytes = [0; 32];
         bytes.iter_mut().zip(chunks.as_flattened()).for_each(|(to, from)| *to = *from);
         Digest::new(bytes)
     }
 }
 
-/// A state that is being fetched in parts.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub(super) struct Fetch {
-    checkpoint: Checkpoint,
-    from: Slot,
-    since: Instant,
-    parts: u64,
-    /// Without an allocator every state fits into one packet.
-    bytes: List<u8, { by_backend(COUNCIL_STATE, 0) }>,
-}
-
-impl Fetch {
-    fn next(&self) -> Part {
-        Part::new(&self.checkpoint, self.parts)
-    }
-}
-
 impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// Requests the states from which this member could continue.
-    #[cfg_attr(not(feature = "alloc"), inline(never))]
-    pub(super) fn request_states(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
-        let wanted = List::<_, 2>::first_of(self.council.fetching());
-        let timeout = self.council.pbft().config().timeout;
-        if let Some(fetch) = self.fetch.take_if(|it| {
-            let allowed = timeout.plus(timeout.divided(8).times(it.parts));
-            !wanted.contains(&it.checkpoint) || now.mono >= it.since.after(allowed)
-        }) && wanted.contains(&fetch.checkpoint)
-        {
-            self.slow = self.slow.with(fetch.from);
-        }
-        if let Some(fetch) = &self.fetch {
-            // The request or the answer was perhaps lost.
-            let ask = Packet::NeedPayload(fetch.next().name());
-            host.send(Members::only(fetch.from), ask);
-            return;
-        }
-        let others = self.others();
-        if others.minus(self.slow).is_empty() {
-            self.slow = Members::NONE;
-        }
-        for &checkpoint in wanted.iter() {
-            // In this order: a member that sends the first part ignores the request for the whole state.
-            let part = Packet::NeedPayload(Part::new(&checkpoint, 0).name());
-            host.send(others.minus(self.slow), part);
-            host.send(others, Packet::NeedState(checkpoint));
-        }
+    #[cfg(not(feature = "alloc"))]
+    #[inline(never)]
+    pub(super) fn request_states(&mut self, _: Now, host: &mut impl Host<S, P, Q>) {
+        self.council.fetching().for_each(|it| host.send(self.others(), Packet::NeedState(it)));
     }
 
-    /// Whether a part is the next one that this member needs.
-    pub(super) fn wants_part(&self, from: Slot, part: Part) -> bool {
-        match &self.fetch {
-            _ if IS_INLINE => false,
-            Some(fetch) => fetch.from == from && fetch.next() == part,
-            None => part.nth == 0 && self.council.fetching().any(|it| Part::new(&it, 0) == part),
-        }
+    /// Whether a part is of the state that this member fetches.
+    pub(super) fn wants_part(&self, part: Part) -> bool {
+        !IS_INLINE && self.council.fetching().next().is_some_and(|it| part.is_of(&it))
     }
 
     /// Handles a part: the length of the whole state, and the bytes.
-    #[cfg_attr(not(feature = "alloc"), inline(never))]
-    pub fn on_part(
-        &mut self,
-        now: Now,
-        from: Slot,
-        part: Part,
-        bytes: &[u8],
-        host: &mut impl Host<S, P, Q>,
-    ) {
-        let Some((length, bytes)) = bytes.split_first_chunk() else { return };
-        let length = u64::from_le_bytes(*length);
-        if !self.wants_part(from, part) {
-            return;
-        }
-        if self.fetch.is_none() {
-            let checkpoint = self.council.fetching().find(|it| Part::new(it, 0) == part);
-            let begin = |checkpoint| Fetch {
-                checkpoint,
-                from,
-                since: now.mono,
-                parts: 0,
-                bytes: List::new(),
-            };
-            self.fetch = checkpoint.map(begin);
-        }
-        let Some(fetch) = &mut self.fetch else { return };
-        let rest = length.saturating_sub(fetch.bytes.len() as u64);
-        if length > COUNCIL_STATE as u64
-            || bytes.len() as u64 != rest.min(self.sizes.part as u64)
-            || bytes.is_empty()
-        {
-            self.slow = self.slow.with(from);
-            self.fetch = None;
-            return;
-        }
-        // The whole has room.
-        let _ = fetch.bytes.extend(bytes);
-        fetch.parts = fetch.parts.saturating_add(1);
-        if (fetch.bytes.len() as u64) < length {
-            let ask = Packet::NeedPayload(fetch.next().name());
-            host.send(Members::only(from), ask);
-            return;
-        }
-        let Some(Fetch { checkpoint, bytes, .. }) = self.fetch.take() else { return };
-        if host.state_digest(&bytes) != checkpoint.state {
-            self.slow = self.slow.with(from);
-            return;
-        }
-        self.slow = Members::NONE;
-        #[cfg(feature = "alloc")]
-        self.restore(now, checkpoint, bytes, host);
-    }
+    #[cfg(not(feature = "alloc"))]
+    pub fn on_part(&mut self, _: Now, _: Slot, _: Part, _: &[u8], _: &mut impl Host<S, P, Q>) {}
 
     /// Handles a whole state, which has the digest of the checkpoint.
     #[cfg_attr(not(feature = "alloc"), inline(never))]
@@ -192,7 +114,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     }
 
     /// Gives the machine a state that was fetched.
-    fn restore(
+    pub(super) fn restore(
         &mut self,
         now: Now,
         checkpoint: Checkpoint,
@@ -204,7 +126,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         }
     }
 
-    /// Sends a part of a long state to a member that has asked for it, unless it has used up its quota.
+    /// Sends a part of a state to a member that has asked for it. A numbered one counts toward its quota.
     pub(super) fn serve_part(
         &mut self,
         now: Now,
@@ -213,13 +135,22 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         host: &mut impl Host<S, P, Q>,
     ) {
         let Some((checkpoint, state)) = self.states.get(&part.index) else { return };
-        let is_it = Part::new(checkpoint, part.nth) == part && state.len() > self.sizes.part;
-        let nth = usize::try_from(part.nth).ok().filter(|_| is_it);
+        let nth = match part.start {
+            _ if !part.is_of(checkpoint) => return,
+            Start::Nth(nth) => usize::try_from(nth).ok().filter(|_| state.len() > self.sizes.part),
+            #[cfg(feature = "alloc")]
+            Start::Offset(it) => return self.serve_chunks(now.mono, to, *checkpoint, it, host),
+            #[cfg(not(feature = "alloc"))]
+            Start::Offset(_) => return,
+        };
         let Some(bytes) = nth.and_then(|it| state.chunks(self.sizes.part.max(1)).nth(it)) else {
             return;
         };
         let pause = self.council.pbft().config().resend.divided(2);
         let Some(served) = self.served.or_insert(to, Served::none_at(now.mono)) else { return };
+        if served.takes_offsets {
+            return;
+        }
         served.state = Some((part.index, now.mono));
         served.takes_parts = true;
         if served.take(now.mono, pause, bytes.len()) {
@@ -244,7 +175,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         };
         let Some(served) = self.served.or_insert(to, Served::none_at(now.mono)) else { return };
         let is_long = bytes.len() > self.sizes.part && served.takes_parts;
-        if is_long || bytes.len() > self.sizes.whole {
+        if served.takes_offsets || is_long || bytes.len() > self.sizes.whole {
             return;
         }
         if served.state.is_none_or(|(_, last)| now.mono >= last.after(pause)) {
@@ -266,8 +197,13 @@ mod tests {
             let (index, state) = (Index::new(index), Digest::new([state; 32]));
             Checkpoint { index, state, stamp: Stamp::ZERO }
         };
-        let parts = [(64, 1, 0), (64, 1, 1), (64, 2, 0), (128, 1, 0)];
-        let parts = parts.map(|(index, state, nth)| Part::new(&checkpoint(index, state), nth));
+        let parts = [
+            Part::new(&checkpoint(64, 1), Start::Nth(0)),
+            Part::new(&checkpoint(64, 1), Start::Nth(1)),
+            Part::new(&checkpoint(64, 1), Start::Offset(1)),
+            Part::new(&checkpoint(64, 2), Start::Nth(0)),
+            Part::new(&checkpoint(128, 1), Start::Nth(0)),
+        ];
         for (at, part) in parts.iter().enumerate() {
             assert_eq!(Part::named(part.name()), Some(*part));
             assert!(parts.iter().skip(at + 1).all(|it| it.name() != part.name()));

@@ -175,8 +175,8 @@ struct Link {
     failure: Option<Failure>,
     waiting: Vec<Bytes>,
     waiting_bytes: usize,
-    /// Since when bytes have waited for the socket, and whether further bulk data is dropped.
-    stuck: Option<(Instant, bool)>,
+    /// Whether so many bytes wait for the socket that further bulk data is dropped.
+    is_full: bool,
     /// How long an attempt to connect usually has.
     to_connect: Span,
     /// Whether the usual times have sufficed. Then timeouts suggest a cut, whose end short attempts notice sooner.
@@ -234,11 +234,7 @@ impl Links {
     /// Whether bulk data for this link would be dropped.
     pub(super) fn is_full(&self, id: LinkId) -> bool {
         let open = self.all.get(&id).filter(|it| matches!(it.state, State::Open(..)));
-        open.is_none_or(|it| matches!(it.stuck, Some((_, true))))
-    }
-
-    pub(super) fn stuck_since(&self, id: LinkId) -> Option<Instant> {
-        Some(self.all.get(&id)?.stuck?.0)
+        open.is_none_or(|it| it.is_full)
     }
 
     /// How long a step of this link may take now.
@@ -283,7 +279,7 @@ impl Io {
             failure: None,
             waiting: Vec::new(),
             waiting_bytes: 0,
-            stuck: None,
+            is_full: false,
             to_connect: PATIENCE,
             is_near: false,
         };
@@ -461,7 +457,7 @@ impl Io {
         let Some(pause) = self.links.all.get(&id).map(|it| it.target.pause) else { return };
         let until = self.after(pause);
         let Some(link) = self.links.all.get_mut(&id) else { return };
-        (link.waiting, link.waiting_bytes, link.stuck) = (Vec::new(), 0, None);
+        (link.waiting, link.waiting_bytes, link.is_full) = (Vec::new(), 0, false);
         let now = self.now.mono;
         link.to_connect = PATIENCE;
         link.failing = Some((link.failing.map_or(now, |it| it.0), now));
@@ -500,10 +496,10 @@ impl Io {
         let (attempt, stage, is_plain) = match (&mut link.state, &report) {
             (State::Open(_, until), &Report::Stuck { has_advanced, is_full }) => {
                 *until = until.filter(|_| !has_advanced).or(Some(self.now.mono.after(PATIENCE)));
-                return link.stuck = Some((link.stuck.map_or(self.now.mono, |it| it.0), is_full));
+                return link.is_full = is_full;
             }
             (State::Open(_, until), Report::Drained) => {
-                return (*until, link.stuck) = (None, None);
+                return (*until, link.is_full) = (None, false);
             }
             // The other node sends nothing after the handshake.
             (State::Open(..), _) => {

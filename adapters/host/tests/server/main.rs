@@ -48,6 +48,7 @@ mod signed;
 mod signers;
 mod sizes;
 mod slots;
+mod slow_links;
 mod starting;
 mod stopping;
 mod streams;

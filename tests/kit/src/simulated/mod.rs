@@ -9,6 +9,7 @@ mod configs;
 pub mod hybrid_cluster;
 mod joining;
 mod life;
+mod links;
 mod node;
 pub mod peers;
 mod pipe;
@@ -21,6 +22,7 @@ pub use configs::{
     ANN, BOB, CLIENTS, FOLDER, Listed, OPERATOR, Parts, SHARED, address, config_listing, config_of,
     group_listing, holder, port,
 };
+pub use links::Links;
 pub use node::Node;
 pub use pipe::End;
 pub use programs::Launch;

@@ -7,7 +7,10 @@ use serde::de::DeserializeOwned;
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Read, Write};
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
+
+/// The bytes that a socket takes before they are sent. Linux lets its buffer grow to this size.
+const SOCKET: usize = 4 << 20;
 
 /// One direction.
 #[derive(Default)]
@@ -15,12 +18,50 @@ struct Way {
     bytes: VecDeque<u8>,
     /// On a slow way: the bytes that arrive in each of the next milliseconds.
     travelling: VecDeque<Vec<u8>>,
+    /// On a way over [`Links`](super::Links): the bytes that wait in the socket, and those that are sent, with the time of their arrival.
+    waiting: Option<VecDeque<u8>>,
+    sent: VecDeque<(u64, Vec<u8>)>,
+    /// Whether the last write has filled the socket.
+    is_full: bool,
     /// How many more bytes it takes. `None`: any number.
     room: Option<usize>,
     is_shut: bool,
     /// What the next read fails with, and the next write.
     read_error: Option<ErrorKind>,
     write_error: Option<ErrorKind>,
+}
+
+/// The way of a connection over a link.
+pub(super) struct Route(Weak<RefCell<Way>>);
+
+impl Route {
+    pub(super) fn is_open(&self) -> bool {
+        self.0.strong_count() > 0
+    }
+
+    pub(super) fn has_waiting(&self) -> bool {
+        self.0.upgrade().is_some_and(|it| it.borrow().waiting.iter().any(|it| !it.is_empty()))
+    }
+
+    /// Sends at most so many bytes, and returns their number.
+    pub(super) fn send(&self, most: usize, arrival: u64) -> usize {
+        let way = self.0.upgrade().unwrap();
+        let way = &mut *way.borrow_mut();
+        let waiting = way.waiting.as_mut().unwrap();
+        let mut bytes = vec![0; most.min(waiting.len())];
+        waiting.read_exact(&mut bytes).unwrap();
+        let count = bytes.len();
+        way.sent.push_back((arrival, bytes));
+        count
+    }
+
+    pub(super) fn deliver(&self, now: u64) {
+        let way = self.0.upgrade().unwrap();
+        let way = &mut *way.borrow_mut();
+        while way.sent.front().is_some_and(|it| it.0 <= now) {
+            way.bytes.extend(&way.sent.pop_front().unwrap().1);
+        }
+    }
 }
 
 /// One end, which never blocks. Dropping it closes the connection.
@@ -62,7 +103,17 @@ impl End {
         let outgoing = self.outgoing.borrow();
         let has_news =
             !incoming.bytes.is_empty() || incoming.is_shut || incoming.read_error.is_some();
-        !has_news && !self.is_closed() && outgoing.room.is_none() && outgoing.write_error.is_none()
+        let takes_all =
+            outgoing.room.is_none() && outgoing.write_error.is_none() && !outgoing.is_full;
+        !has_news && !self.is_closed() && takes_all
+    }
+
+    /// Makes the bytes wait for a link: those that this end writes, and those that it reads.
+    pub(super) fn routes(&self) -> [Route; 2] {
+        [&self.outgoing, &self.incoming].map(|it| {
+            it.borrow_mut().waiting = Some(VecDeque::new());
+            Route(Rc::downgrade(it))
+        })
     }
 
     /// Lets bytes take so many milliseconds in each direction.
@@ -163,8 +214,10 @@ impl Read for End {
 
 impl Write for End {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let mut way = self.outgoing.borrow_mut();
-        let count = way.room.map_or(bytes.len(), |room| room.min(bytes.len()));
+        let way = &mut *self.outgoing.borrow_mut();
+        let free = way.waiting.as_ref().map(|it| SOCKET.saturating_sub(it.len()));
+        way.is_full = free.is_some_and(|it| it < bytes.len());
+        let count = way.room.or(free).map_or(bytes.len(), |room| room.min(bytes.len()));
         if let Some(error) = way.write_error.take() {
             return if error == ErrorKind::WriteZero { Ok(0) } else { Err(error.into()) };
         } else if self.is_closed() {
@@ -180,7 +233,7 @@ impl Write for End {
         let bytes = rewritten.as_deref().unwrap_or(&bytes[..count]);
         match way.travelling.back_mut() {
             Some(last) => last.extend(bytes),
-            None => way.bytes.extend(bytes),
+            None => way.waiting.as_mut().unwrap_or(&mut way.bytes).extend(bytes),
         }
         self.moved += count;
         Ok(count)

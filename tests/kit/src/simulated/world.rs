@@ -2,7 +2,7 @@
 
 use super::hybrid_cluster::Clients;
 use super::programs::{self, Opened};
-use super::{Computer, End, Launch, Node, pipe};
+use super::{Computer, End, Launch, Links, Node, links, pipe};
 use crate::Plan;
 use quorate::id::GroupId;
 use quorate::limits::Limits;
@@ -60,6 +60,8 @@ pub struct World {
     pub elsewhere: Elsewhere,
     /// How long bytes take from one node to another.
     pub delay_ms: usize,
+    /// Carries the connections that nodes open from now on.
+    pub links: Option<Links>,
     /// A node that does nothing for now.
     pub suspended: Option<u8>,
     /// A node that receives no frame with these bytes, as if its program did not know them.
@@ -105,6 +107,7 @@ impl World {
             nodes: SortedMap::new(),
             elsewhere: Elsewhere::Refuses,
             delay_ms: 0,
+            links: None,
             suspended: None,
             loses: None,
             rewrites: None,
@@ -212,17 +215,24 @@ impl World {
 
     /// Lets time pass, and steps each server only when it has inputs or at its deadline.
     pub fn pass(&mut self, millis: u64) {
+        if self.links.is_some() {
+            for _ in 0..millis * 1_000 / links::TICK {
+                self.pass_at_once(links::TICK);
+                self.links.iter_mut().for_each(|it| it.tick(self.micros));
+            }
+            return;
+        }
         if self.delay_ms == 0 {
-            return self.pass_at_once(millis);
+            return self.pass_at_once(millis * 1_000);
         }
         for _ in 0..millis {
-            self.pass_at_once(1);
+            self.pass_at_once(1_000);
             self.nodes.values().flat_map(|it| it.streams.values()).for_each(|it| it.1.tick());
         }
     }
 
-    fn pass_at_once(&mut self, millis: u64) {
-        let until = self.micros + millis * 1_000;
+    fn pass_at_once(&mut self, micros: u64) {
+        let until = self.micros + micros;
         self.settle();
         while self.micros < until {
             let running = self.nodes.iter().filter(|it| self.suspended != Some(*it.0));
@@ -315,6 +325,11 @@ impl World {
             end.rewrite_with(move |frame| rewrite(id, to, frame));
         }
         end.delay(self.delay_ms);
+        if let Some(links) = &mut self.links {
+            let [there, back] = end.routes();
+            links.add(id, to, there);
+            links.add(to, id, back);
+        }
         outcome.into_iter().for_each(|it| stream.connected(it, &mut self[id].inputs));
         self[id].dialed(stream, end).unwrap();
     }

@@ -25,19 +25,6 @@ const BULK: usize = 4 << 20;
 /// While so many records wait for the disk, the messages of Raft count as lost.
 const RECORDS: u64 = 65_536;
 
-/// A link is congested once bytes have waited for its socket for so long without a break. A heartbeat or an acknowledgement is `SHORT`.
-const CONGESTED: Span = Span::millis(500);
-const SHORT: usize = 256;
-
-/// Whether to drop a packet of this length. A long one for a single node helps that node to catch up, and is repeated until it has. On a
-/// congested link the copies would delay each other without end.
-pub(super) fn is_surplus(io: &Io, nodes: Members, length: usize) -> bool {
-    let since = |node| io.links.stuck_since(LinkId::Member(node));
-    length > SHORT
-        && nodes.len() == 1
-        && nodes.iter().filter_map(since).any(|at| io.now.mono.since(at) >= CONGESTED)
-}
-
 /// Replaces the bytes of each packet that a member with this configuration sends by any number of others: makes a lying node for
 /// demonstrations and tests.
 pub type Liar = Box<dyn FnMut(&Config, Members, &[u8]) -> Vec<(Members, Vec<u8>)> + Send>;

@@ -1,7 +1,7 @@
 //! The life of one replica: it waits for its first generation, runs, and is recovered anew when its members change.
 
 use super::member::{Allowance, AnyMember, Encoded, Recipe};
-use super::outlet::{Outlet, is_surplus};
+use super::outlet::Outlet;
 use super::port::Unchecked;
 use super::roll_call::Clearance;
 use crate::config::hybrid::Config;
@@ -508,9 +508,7 @@ impl Replica {
                 let truth = told.is_none().then_some((to, bytes));
                 for (to, bytes) in told.into_iter().flatten().chain(truth) {
                     let nodes = to.iter().filter_map(|it| self.node_at(it)).collect();
-                    if is_bulk || !is_surplus(io, nodes, bytes.len()) {
-                        out.send(nodes, (self.group, Carried::Packet(generation), &bytes), is_bulk);
-                    }
+                    out.send(nodes, (self.group, Carried::Packet(generation), &bytes), is_bulk);
                 }
             }
             Said::Frame(to, frame) => io.reply(ConnectionId::new(to), frame),
