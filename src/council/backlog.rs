@@ -80,7 +80,8 @@ impl<S: StateMachine> Council<S> {
             let Some(batch) = batch.or(value.is_null().then(Batch::new)) else { return };
             let bytes = length(value.digest);
             let all = self.backlog.bytes.saturating_add(bytes);
-            if all > BYTES || self.backlog.positions.push(Decided { value, batch, bytes }).is_err() {
+            if all > BYTES || self.backlog.positions.push(Decided { value, batch, bytes }).is_err()
+            {
                 return;
             }
             self.backlog.last = index;

@@ -69,6 +69,17 @@ impl Retry {
         self.smoothed = self.smoothed.times(7).plus(sample).divided(8);
     }
 
+    /// The peer has shown that it works on the message, so the back-off ends.
+    pub const fn reset(&mut self) {
+        self.doublings = 0;
+    }
+
+    /// Whether the wait has doubled since the last sample.
+    #[must_use]
+    pub const fn has_backed_off(&self) -> bool {
+        self.doublings > 0
+    }
+
     /// How long the present message may stay unanswered.
     #[must_use]
     pub fn wait(&self) -> Span {

@@ -62,7 +62,8 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         if now < self.transfers.counted_since.after(config.timeout.times(PATIENCE)) {
             return;
         }
-        let is_counted = self.council.fetching().next().map(|it| it.index) == self.transfers.copies.wanted();
+        let is_counted =
+            self.council.fetching().next().map(|it| it.index) == self.transfers.copies.wanted();
         if is_counted && self.transfers.holders.len() < config.weak_quorum() {
             self.council.fetch_stable_state();
         }
@@ -117,8 +118,11 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         match self.transfers.copies.take(now.mono, chunk) {
             Some(Next::Ask(received)) => {
                 let takes_offsets = self.transfers.take_offsets.contains(from);
-                let next =
-                    if takes_offsets { Start::Offset(received as u64) } else { self.part_at(received) };
+                let next = if takes_offsets {
+                    Start::Offset(received as u64)
+                } else {
+                    self.part_at(received)
+                };
                 host.send(Members::only(from), request(&checkpoint, next));
             }
             Some(Next::Whole(state)) if host.state_digest(&state) == checkpoint.state => {

@@ -50,7 +50,12 @@ pub(super) struct Served {
 
 impl Served {
     pub(super) const fn none_at(now: Instant) -> Self {
-        Self { payloads: Quota::full_at(now), state: None, takes_parts: false, takes_offsets: false }
+        Self {
+            payloads: Quota::full_at(now),
+            state: None,
+            takes_parts: false,
+            takes_offsets: false,
+        }
     }
 
     /// Whether the member may be sent so many bytes. Counts them.

@@ -42,7 +42,12 @@ fn cases(kind: Kind, lacks: Lacks) -> [Case; 4] {
     let [narrow, near, far] = if kind == Kind::Council { [20, 400, 20] } else { [60, 4_000, 200] };
     let usual = Case { kind, lacks, bytes, rate: MBIT, round_trip: Span::millis(1), load: narrow };
     let distant = Case { round_trip: Span::millis(300), ..usual };
-    [usual, distant, Case { rate: GBIT, load: near, ..usual }, Case { rate: GBIT, load: far, ..distant }]
+    [
+        usual,
+        distant,
+        Case { rate: GBIT, load: near, ..usual },
+        Case { rate: GBIT, load: far, ..distant },
+    ]
 }
 
 struct Run {
@@ -55,10 +60,16 @@ struct Run {
 impl Run {
     /// A group whose node `late` is down, and has missed what the case says.
     fn new(case: Case) -> Self {
-        let timeout = Duration::from_millis(if case.round_trip > Span::millis(10) { 1_000 } else { 150 });
+        let timeout =
+            Duration::from_millis(if case.round_trip > Span::millis(10) { 1_000 } else { 150 });
         let plan = match case.kind {
-            Kind::Council => case.kind.founders(4).with(move |it| it.request_timeout(timeout.max(Duration::from_millis(333)) * 3)),
-            Kind::HybridCluster => crate::hybrid_cluster::plan(4, 4).with(move |it| it.election_timeout(timeout)),
+            Kind::Council => case
+                .kind
+                .founders(4)
+                .with(move |it| it.request_timeout(timeout.max(Duration::from_millis(333)) * 3)),
+            Kind::HybridCluster => {
+                crate::hybrid_cluster::plan(4, 4).with(move |it| it.election_timeout(timeout))
+            }
             kind => quorate_kit::Plan::of(kind).with(move |it| it.election_timeout(timeout)),
         };
         let mut world = match case.lacks {
@@ -89,7 +100,8 @@ impl Run {
     fn outrun(&mut self) {
         let Self { case, world, load, .. } = self;
         let text = "x".repeat(LONG);
-        let long = if case.lacks == Lacks::Entries { Order::Return(text) } else { Order::Keep(text) };
+        let long =
+            if case.lacks == Lacks::Entries { Order::Return(text) } else { Order::Keep(text) };
         load.repeat(world, &long, case.bytes / LONG as u64);
         if case.kind == Kind::Council {
             return (0..140).for_each(|_| load.repeat(world, &Order::Locate, 1));
@@ -140,6 +152,23 @@ impl Run {
             while begun < self.case.load * time.as_millis() / 1_000 && self.load.begin(&order) {
                 begun += 1;
             }
+            if std::env::var_os("LOOK").is_some()
+                && time.as_millis()
+                    % (if self.case.rate == MBIT {
+                        1000
+                    } else if self.case.round_trip > Span::millis(1) {
+                        300
+                    } else {
+                        12
+                    })
+                    == 0
+            {
+                println!(
+                    "{} ms: {position} {:?}",
+                    time.as_millis(),
+                    self.world.links.as_ref().unwrap().received
+                );
+            }
             self.load.run(&mut self.world, if self.case.rate == MBIT { 20 } else { 4 });
         }
     }
@@ -157,7 +186,8 @@ impl Run {
         let lines = self.world.live().into_iter().flat_map(|it| &self.world[it].log);
         // A primary's turn ends after a minute in any case, and the slower members follow the others then.
         let is_planned = |it: &str| it.contains("full turn") || it.contains("ask for a later view");
-        let is_change = |it: &str| it.contains("no longer leads") || it.contains("has left its view");
+        let is_change =
+            |it: &str| it.contains("no longer leads") || it.contains("has left its view");
         lines.filter(|it| is_change(it) && !is_planned(it)).collect()
     }
 }
@@ -173,8 +203,12 @@ fn assert_catches_up(kind: Kind, lacks: Lacks) {
         let percent = run.percent_sent();
         let elections = run.elections();
         let load = (run.load.done - done) * 1_000 / time.as_millis().max(1);
-        println!("{case:?}: {percent} % of the bytes, {time:?} of {allowed:?}, load {load}, {elections:?}");
-        if std::env::var_os("LOOK").is_some() { println!("{}", run.world.logs()); }
+        println!(
+            "{case:?}: {percent} % of the bytes, {time:?} of {allowed:?}, load {load}, {elections:?}"
+        );
+        if std::env::var_os("LOOK").is_some() {
+            println!("{}", run.world.logs());
+        }
         is_right &= percent <= 130 && time <= allowed && elections.is_empty();
     }
     assert!(is_right);

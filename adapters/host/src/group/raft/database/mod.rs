@@ -36,6 +36,7 @@
 //! - *Periodic snapshots of a database.* Any state that is at least as new as the log start will do, so a node exports one only when it is asked.
 
 mod due;
+mod pull;
 mod reads;
 mod receiver;
 mod sender;
@@ -241,7 +242,7 @@ impl<D: Database> Attached<D> {
     pub(crate) fn new(group: GroupId, raft: &Raft, spool: Spool, allowance: Allowance) -> Self {
         Self {
             sender: Sender::new(Spool::clone(&spool), raft.config(), allowance),
-            receiver: Receiver::new(Spool::clone(&spool)),
+            receiver: Receiver::new(Spool::clone(&spool), raft.config().election_timeout),
             group,
             worker: None,
             vitals: Vitals::NEW,

@@ -2,19 +2,22 @@
 //!
 //! Two databases export different bytes for one state. So the receiver stays with its sender, also if that no longer leads.
 
-use super::wire::{Message, WINDOW};
+use super::pull::Pull;
+use super::wire::Message;
 use super::{Done, Orders};
 use crate::disk;
 use crate::logging::Level;
 use crate::service::database::Database;
 use crate::storage::database::spool::{Files, Spool};
+use quorate::__private::pace::Retry;
 use quorate::id::{Index, Slot};
 use quorate::time::{Instant, Span};
 
 /// The number of the one file that is received. Those that are sent have higher ones.
 pub(super) const INCOMING: u64 = 0;
 /// How long an answer may take at first, and after several have not come.
-const PATIENCE: [Span; 2] = [Span::millis(500), Span::secs(4)];
+const LEAST_WAIT: Span = Span::millis(500);
+const LONGEST_WAIT: Span = Span::secs(4);
 /// For how long the sender must be silent, while another member leads, before all is fetched anew from that one.
 const SILENCE: Span = Span::secs(10);
 /// For how long the node must follow the log before the sender is told so. The leader may have compacted its log once more meanwhile.
@@ -29,19 +32,6 @@ pub(super) struct Arrived {
     pub(super) length: u64,
 }
 
-struct Pull {
-    file: u64,
-    chunk: u64,
-    is_state: bool,
-    began: Instant,
-    /// How many chunks were asked for, have arrived, and are written.
-    asked: u64,
-    arrived: u64,
-    written: u64,
-    /// The length of the file, once its last chunk has arrived.
-    length: Option<u64>,
-}
-
 enum Stage {
     Asks,
     Pulls(Pull),
@@ -52,20 +42,23 @@ enum Stage {
 struct Transfer {
     from: Slot,
     stage: Stage,
+    takes_ranges: bool,
     /// When to ask again, and how long the answer may take then.
     again_at: Instant,
-    patience: Span,
+    retry: Retry,
     /// Since when the sender is silent while another member leads.
     silent_since: Instant,
     /// Since when the state lacks nothing.
     lacked_at: Instant,
 }
 
-/// The result of a job that has written chunks of this file.
+/// The result of a job that has written this file up to this length.
 pub(super) struct Written(u64, u64, Result<Box<dyn Files>, disk::Error>);
 
 pub(super) struct Receiver {
     spool: Spool,
+    /// The group's election timeout.
+    timeout: Span,
     transfer: Option<Transfer>,
     /// The chunks that wait for the disk, with their offsets.
     chunks: Vec<(u64, Vec<u8>)>,
@@ -83,9 +76,10 @@ pub(super) struct Receiver {
 }
 
 impl Receiver {
-    pub(super) const fn new(spool: Spool) -> Self {
+    pub(super) const fn new(spool: Spool, timeout: Span) -> Self {
         Self {
             spool,
+            timeout,
             transfer: None,
             chunks: Vec::new(),
             files: None,
@@ -112,41 +106,35 @@ impl Receiver {
     ) {
         let Some(it) = self.transfer.as_mut().filter(|it| it.from == from) else { return };
         match (message, &mut it.stage) {
+            (Message::TakesRanges, _) => return it.takes_ranges = true,
             (Message::Offer { after, file, is_state, chunk }, Stage::Asks) if after == applied => {
-                it.stage = Stage::Pulls(Pull {
-                    file,
-                    chunk: chunk.into(),
-                    is_state,
-                    began: now,
-                    asked: 0,
-                    arrived: 0,
-                    written: 0,
-                    length: None,
-                });
+                it.stage = Stage::Pulls(Pull::new(now, file, is_state, chunk, it.takes_ranges));
             }
-            (Message::Chunk { file, nth, is_last }, Stage::Pulls(pull))
-                if (file, nth, None) == (pull.file, pull.arrived, pull.length)
-                    && (is_last || bytes.len() as u64 == pull.chunk) =>
-            {
-                self.resumed += u64::from(nth > 0 && it.patience > PATIENCE[0]);
-                self.bytes += bytes.len() as u64;
-                (pull.arrived, pull.length) =
-                    (nth + 1, is_last.then_some(nth * pull.chunk + bytes.len() as u64));
-                self.chunks.push((nth * pull.chunk, bytes.to_vec()));
-            }
-            (Message::Gone(file), Stage::Pulls(pull))
-                if file == pull.file && pull.length.is_none() =>
-            {
-                (it.stage, self.chunks) = (Stage::Asks, Vec::new());
+            (Message::Gone(file), Stage::Pulls(pull)) if file == pull.file && !pull.is_whole => {
+                it.stage = Stage::Asks;
+                self.chunks.clear();
             }
             (Message::Wait | Message::Paced, _) => {
                 self.advanced_at = if message == Message::Paced { now } else { self.advanced_at };
-                return (it.silent_since, it.patience) = (now, PATIENCE[0]);
+                it.silent_since = now;
+                return it.retry.reset();
+            }
+            (_, Stage::Pulls(pull)) => {
+                let offset = pull.arrived;
+                let has_paused = offset > 0 && it.retry.has_backed_off();
+                let Some(news) = pull.take(message, bytes) else { return };
+                let round_trip = pull.measure(now, news.len(), self.timeout);
+                round_trip.into_iter().for_each(|sample| it.retry.measure(sample));
+                self.resumed += u64::from(has_paused);
+                self.bytes += news.len() as u64;
+                self.chunks.push((offset, news.to_vec()));
             }
             _ => return,
         }
         self.advanced_at = now;
-        (it.silent_since, it.patience, it.again_at) = (now, PATIENCE[0], now.after(PATIENCE[0]));
+        it.silent_since = now;
+        it.retry.reset();
+        it.again_at = now.after(it.retry.wait());
     }
 
     pub(super) fn written<D: Database>(
@@ -215,12 +203,12 @@ impl Receiver {
             }
         }
         if let Some(from) = leader.filter(|_| lacks && may_fetch && self.transfer.is_none()) {
-            let (stage, patience) = (Stage::Asks, PATIENCE[0]);
             self.transfer = Some(Transfer {
                 from,
-                stage,
+                stage: Stage::Asks,
+                takes_ranges: false,
                 again_at: now,
-                patience,
+                retry: Retry::between(LEAST_WAIT, LONGEST_WAIT),
                 silent_since: now,
                 lacked_at: now,
             });
@@ -258,7 +246,7 @@ impl Receiver {
         let it = self.transfer.as_mut()?;
         let is_late = now >= it.again_at;
         if is_late {
-            it.again_at = now.after(it.patience);
+            it.again_at = now.after(it.retry.wait());
         }
         let pull = match &mut it.stage {
             Stage::Asks if is_late && lacks && may_fetch => {
@@ -267,17 +255,18 @@ impl Receiver {
             Stage::Asks | Stage::Installs(_) => return None,
             Stage::Pulls(pull) => pull,
         };
-        if is_late && pull.asked > pull.arrived {
-            (pull.asked, it.patience) = (pull.arrived, it.patience.times(2).min(PATIENCE[1]));
-        }
-        while may_fetch && pull.length.is_none() && pull.asked < pull.written + WINDOW {
-            orders.send(it.from, Message::Pull { file: pull.file, nth: pull.asked });
-            pull.asked += 1;
+        if may_fetch {
+            if is_late && let Some(probe) = pull.probe() {
+                orders.send(it.from, probe);
+                it.retry.repeat(now);
+            }
+            std::iter::from_fn(|| pull.next(now)).for_each(|next| orders.send(it.from, next));
         }
         if self.is_writing {
             return None;
         }
-        if let Some(length) = pull.length.filter(|_| self.chunks.is_empty()) {
+        if pull.is_whole && self.chunks.is_empty() {
+            let length = pull.arrived;
             let is_state = pull.is_state;
             let (took, what) =
                 (now.since(pull.began), if is_state { "the state" } else { "earlier entries" });

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// Begins each message. The bytes of a chunk follow its encoding.
 const MARK: &[u8] = b"\xffstate";
 
-/// How many chunks a receiver asks for before it has written the first. A heartbeat waits for that many at most.
+/// A receiver asks for no bytes that are more than so many chunks ahead of those that it has written.
 pub(super) const WINDOW: u64 = 4;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -39,6 +39,19 @@ pub(super) enum Message {
     Damaged(u64),
     /// The sender has the chunk, and waits because of its rate.
     Paced,
+    /// Comes before an offer. A sender of an earlier release does not say it, and answers only a [`Pull`](Self::Pull).
+    TakesRanges,
+    /// Asks for so many bytes, which are at most those of a chunk.
+    PullRange {
+        file: u64,
+        offset: u64,
+        length: u32,
+    },
+    Range {
+        file: u64,
+        offset: u64,
+        is_last: bool,
+    },
 }
 
 impl Message {

@@ -1,6 +1,6 @@
 //! Reads the chunks that members and clients have asked for.
 
-use super::{Asker, Download, Sender};
+use super::{Asker, Ready, Sender};
 use crate::group::raft::database::wire::{Message, WINDOW};
 use crate::group::raft::database::{Done, Orders};
 use crate::service::database::Database;
@@ -27,56 +27,62 @@ pub(in crate::group::raft::database) struct Read {
 }
 
 impl Sender {
-    /// Begins a job that reads the next chunks, as far as the rate allows, and that removes files.
-    pub(super) fn read<D: Database>(&mut self, now: Instant, orders: &mut Orders<D>) {
+    /// The pieces that may be read now.
+    fn take_turns(&mut self, now: Instant) -> Vec<(Asker, Ready)> {
         let mut wanted = Vec::new();
-        for _ in 0..WINDOW {
-            let is_ready = |it: &Download| it.ready(&self.files, self.chunk).is_some();
-            if !self.askers.values().any(is_ready) {
-                break;
-            }
-            let at = *self.turn_at.get_or_insert_with(|| self.allowance.reserve(now, self.chunk));
-            if now < at {
+        let mut bytes = 0;
+        while bytes < WINDOW * self.chunk
+            && let Some(first) = self.askers.values().find_map(|it| it.ready(&self.files))
+        {
+            let length = first.piece.length;
+            if now < *self.turn_at.get_or_insert_with(|| self.allowance.reserve(now, length)) {
                 break;
             }
             self.turn_at = None;
+            bytes += length;
             let before = wanted.len();
             for (to, asking) in &mut self.askers {
-                let Some((file, nth, bytes)) = asking.ready(&self.files, self.chunk) else {
-                    continue;
-                };
-                let [begin, end] =
-                    [nth, nth.saturating_add(1)].map(|it| it.saturating_mul(self.chunk));
-                (asking.heard, asking.sent, _) = (now, Some((nth, now)), asking.pulls.pop_front());
-                match to {
-                    _ if begin < bytes => {
-                        wanted.push((*to, file, nth, (end >= bytes).then_some(bytes)))
-                    }
-                    Asker::Client(connection) => self.failed.push((*connection, nth)),
-                    Asker::Member(_) => {}
+                let Some(it) = asking.ready(&self.files) else { continue };
+                asking.heard = now;
+                asking.sent = Some((it.piece.offset, now));
+                asking.pulls.pop_front();
+                if it.piece.offset < it.bytes {
+                    wanted.push((*to, it));
+                } else if let Asker::Client(connection) = to {
+                    self.failed.extend(it.piece.nth.map(|nth| (*connection, nth)));
                 }
             }
             // One turn serves all that wait, and the next one comes so much later.
-            (before + 1..wanted.len()).for_each(|_| _ = self.allowance.reserve(now, self.chunk));
+            for (_, it) in wanted.iter().skip(before + 1) {
+                self.allowance.reserve(now, it.piece.length);
+            }
         }
+        wanted
+    }
+
+    /// Begins a job that reads the next chunks, as far as the rate allows, and that removes files.
+    pub(super) fn read<D: Database>(&mut self, now: Instant, orders: &mut Orders<D>) {
+        let wanted = self.take_turns(now);
         if wanted.is_empty() && (self.removed.is_empty() || now < self.remove_at) {
             return;
         }
         let (spool, files, removed) =
             (Spool::clone(&self.spool), self.reader.take(), std::mem::take(&mut self.removed));
-        let (size, released) = (self.chunk, self.release());
+        let released = self.release();
         self.is_reading = true;
         self.reading.extend(wanted.iter().filter_map(|it| match it.0 {
-            Asker::Client(connection) => Some((connection, it.2)),
+            Asker::Client(connection) => Some((connection, it.1.piece.nth?)),
             Asker::Member(_) => None,
         }));
         orders.run(move || {
             let mut files = files.map_or_else(|| spool(), Ok).map_err(|it| it.to_string());
-            let read = |(to, file, nth, length): (Asker, u64, u64, Option<u64>)| {
+            let read = |(to, from): (Asker, Ready)| {
                 let files = files.as_mut().map_err(|it| it.clone());
+                let length = (from.piece.end() >= from.bytes).then_some(from.bytes);
+                let nth = from.piece.nth.unwrap_or(0);
                 let mut chunk = Chunk { to, nth, length, bytes: Vec::new() };
-                let read = files.and_then(|it| fill(&mut **it, (file, size), &mut chunk));
-                (file, chunk, read)
+                let read = files.and_then(|it| fill(&mut **it, from, &mut chunk));
+                (from.file, chunk, read)
             };
             let chunks = wanted.into_iter().map(read).collect();
             if let Ok(files) = &mut files {
@@ -98,8 +104,7 @@ impl Sender {
                 .filter(|it| it.file == Some(*number))
                 .map(|it| it.has)
                 .min()?;
-            let end = has.saturating_mul(self.chunk).min(file.progress.bytes()) / self.segment
-                * self.segment;
+            let end = has.min(file.progress.bytes()) / self.segment * self.segment;
             (end > file.progress.released()).then(|| (*number, file.progress.release(end)))
         });
         released.collect()
@@ -138,11 +143,14 @@ impl Sender {
 }
 
 /// Fills a chunk with its bytes.
-fn fill(files: &mut dyn Files, (file, size): (u64, u64), it: &mut Chunk) -> Result<(), String> {
+fn fill(files: &mut dyn Files, from: Ready, it: &mut Chunk) -> Result<(), String> {
+    let Ready { file, piece, bytes } = from;
+    let is_last = it.length.is_some();
     if matches!(it.to, Asker::Member(_)) {
-        it.bytes = Message::Chunk { file, nth: it.nth, is_last: it.length.is_some() }.to_bytes();
+        let range = Message::Range { file, offset: piece.offset, is_last };
+        it.bytes = piece.nth.map_or(range, |nth| Message::Chunk { file, nth, is_last }).to_bytes();
     }
-    let (head, offset) = (it.bytes.len(), it.nth * size);
-    it.bytes.resize(head + it.length.map_or(size, |length| length - offset) as usize, 0);
-    files.read(file, offset, &mut it.bytes[head..]).map_err(|it| it.to_string())
+    let head = it.bytes.len();
+    it.bytes.resize(head + (piece.end().min(bytes) - piece.offset) as usize, 0);
+    files.read(file, piece.offset, &mut it.bytes[head..]).map_err(|it| it.to_string())
 }

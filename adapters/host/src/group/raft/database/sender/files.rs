@@ -158,7 +158,7 @@ impl Sender {
             it.file = None;
             let pulls = std::mem::take(&mut it.pulls);
             if let Asker::Client(connection) = asker {
-                self.failed.extend(pulls.into_iter().map(|nth| (*connection, nth)));
+                self.failed.extend(pulls.into_iter().filter_map(|it| Some((*connection, it.nth?))));
             }
         }
     }

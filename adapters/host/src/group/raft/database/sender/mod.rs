@@ -26,6 +26,8 @@ const PATIENCE: [Span; 2] = [Span::secs(300), Span::secs(10)];
 const BACKUPS: usize = 2;
 /// How often the sender looks whether a file has grown that is waited for.
 const LOOK: Span = Span::millis(1);
+/// The most pieces that one member waits for.
+const PULLS: usize = 64;
 /// For how long a chunk counts as on its way. A request for it has then crossed it.
 const CROSSING: Span = Span::millis(250);
 
@@ -36,16 +38,35 @@ pub(super) enum Asker {
     Client(u64),
 }
 
+/// The bytes of a file that a member or a client has asked for.
+#[derive(Clone, Copy)]
+struct Piece {
+    offset: u64,
+    length: u64,
+    /// The number of the chunk, if it was asked for by that.
+    nth: Option<u64>,
+}
+
+impl Piece {
+    const fn numbered(nth: u64, chunk: u64) -> Self {
+        Self { offset: nth.saturating_mul(chunk), length: chunk, nth: Some(nth) }
+    }
+
+    const fn end(self) -> u64 {
+        self.offset.saturating_add(self.length)
+    }
+}
+
 struct Download {
     heard: Instant,
     /// It needs the entries after this one. `None` for a client.
     needs: Option<Index>,
     file: Option<u64>,
-    /// The chunks that it waits for.
-    pulls: VecDeque<u64>,
-    /// The last chunk that was read for it, and when.
+    /// What it waits for.
+    pulls: VecDeque<Piece>,
+    /// The offset of the last piece that was read for it, and when.
     sent: Option<(u64, Instant)>,
-    /// How many chunks it certainly has.
+    /// How many bytes it certainly has.
     has: u64,
 }
 
@@ -131,28 +152,44 @@ impl Sender {
                         has: 0,
                     },
                 );
+                orders.send(from, Message::TakesRanges);
                 orders
                     .send(from, Message::Offer { after, file, is_state, chunk: self.chunk as u32 });
             }
             Message::Pull { file, nth } => {
-                let is_there = self
-                    .files
-                    .get(&file)
-                    .is_some_and(|it| nth.saturating_mul(self.chunk) >= it.progress.released());
-                match self.askers.get_mut(&asker).filter(|it| it.file == Some(file) && is_there) {
-                    Some(it) if it.is_coming(now, nth) => {
-                        it.heard = now;
-                        let is_paced = it.ready(&self.files, self.chunk).is_some();
-                        orders.send(from, if is_paced { Message::Paced } else { Message::Wait });
-                    }
-                    Some(it) => it.pull(now, nth),
-                    None => orders.send(from, Message::Gone(file)),
-                }
+                let answer = self.hear_pull(now, from, file, Piece::numbered(nth, self.chunk));
+                answer.into_iter().for_each(|it| orders.send(from, it));
+            }
+            Message::PullRange { file, offset, length } => {
+                let piece =
+                    Piece { offset, length: u64::from(length).clamp(1, self.chunk), nth: None };
+                let answer = self.hear_pull(now, from, file, piece);
+                answer.into_iter().for_each(|it| orders.send(from, it));
             }
             Message::Damaged(file) => self.remove(file),
             Message::Done => drop(self.askers.remove(&asker)),
             _ => {}
         }
+    }
+
+    /// Returns what to say, unless the piece itself is the answer.
+    fn hear_pull(&mut self, now: Instant, from: Slot, file: u64, piece: Piece) -> Option<Message> {
+        let is_there =
+            self.files.get(&file).is_some_and(|it| piece.offset >= it.progress.released());
+        let asking = self.askers.get_mut(&Asker::Member(from));
+        let Some(it) = asking.filter(|it| it.file == Some(file) && is_there) else {
+            return Some(Message::Gone(file));
+        };
+        if it.is_coming(now, piece.offset) {
+            it.heard = now;
+            return Some(if it.ready(&self.files).is_some() {
+                Message::Paced
+            } else {
+                Message::Wait
+            });
+        }
+        it.pull(now, piece, self.chunk);
+        None
     }
 
     /// Begins a backup that has at least this entry.
@@ -163,10 +200,16 @@ impl Sender {
             return self.failed.push((connection, 0));
         }
         let file = Some(self.add(None, last, Stage::AwaitsView).0);
-        let asking =
-            Download { heard: now, needs: None, file, pulls: [0].into(), sent: None, has: 0 };
+        let asking = Download {
+            heard: now,
+            needs: None,
+            file,
+            pulls: [Piece::numbered(0, self.chunk)].into(),
+            sent: None,
+            has: 0,
+        };
         let replaced = self.askers.insert(asker, asking).map(|it| it.pulls).unwrap_or_default();
-        self.failed.extend(replaced.into_iter().map(|nth| (connection, nth)));
+        self.failed.extend(replaced.into_iter().filter_map(|it| Some((connection, it.nth?))));
     }
 
     pub(super) fn pull_backup(&mut self, now: Instant, connection: u64, nth: u64) {
@@ -175,7 +218,7 @@ impl Sender {
             .get_mut(&Asker::Client(connection))
             .filter(|it| it.file.is_some() && it.pulls.is_empty())
         {
-            Some(it) => it.pull(now, nth),
+            Some(it) => it.pull(now, Piece::numbered(nth, self.chunk), self.chunk),
             None => self.failed.push((connection, nth)),
         }
     }
@@ -208,7 +251,7 @@ impl Sender {
     /// The connections that wait for a part of a backup, each with that part.
     pub(super) fn clients(&self) -> impl Iterator<Item = (u64, u64)> {
         let waiting = self.askers.iter().filter_map(|(asker, it)| match asker {
-            Asker::Client(connection) => Some((*connection, *it.pulls.front()?)),
+            Asker::Client(connection) => Some((*connection, it.pulls.front()?.nth?)),
             Asker::Member(_) => None,
         });
         waiting.chain(self.failed.iter().copied()).chain(self.reading.iter().copied())
@@ -224,26 +267,36 @@ impl Sender {
     }
 }
 
+/// A piece that can be read.
+#[derive(Clone, Copy)]
+struct Ready {
+    file: u64,
+    piece: Piece,
+    /// The bytes that the file has.
+    bytes: u64,
+}
+
 impl Download {
-    /// The file and the chunk that it waits for, if that is written, and the bytes that the file has.
-    fn ready(&self, files: &SortedMap<u64, File>, chunk: u64) -> Option<(u64, u64, u64)> {
+    /// The first piece that it waits for, if that is written.
+    fn ready(&self, files: &SortedMap<u64, File>) -> Option<Ready> {
         let number = self.file?;
-        let (file, nth) = (files.get(&number)?, *self.pulls.front()?);
+        let file = files.get(&number)?;
+        let piece = *self.pulls.front()?;
         let bytes = file.progress.bytes();
-        let is_written =
-            file.stage == Stage::Whole || nth.saturating_add(1).saturating_mul(chunk) < bytes;
-        is_written.then_some((number, nth, bytes))
+        let is_written = file.stage == Stage::Whole || piece.end() < bytes;
+        is_written.then_some(Ready { file: number, piece, bytes })
     }
 
-    fn is_coming(&self, now: Instant, nth: u64) -> bool {
-        self.pulls.contains(&nth)
-            || self.sent.is_some_and(|it| it.0 == nth && now.since(it.1) < CROSSING)
+    fn is_coming(&self, now: Instant, offset: u64) -> bool {
+        self.pulls.iter().any(|it| it.offset == offset)
+            || self.sent.is_some_and(|it| it.0 == offset && now.since(it.1) < CROSSING)
     }
 
-    /// A receiver takes chunks only in their order.
-    fn pull(&mut self, now: Instant, nth: u64) {
-        (self.heard, self.has) = (now, self.has.max(nth.saturating_sub(WINDOW)));
-        self.pulls.insert(self.pulls.partition_point(|it| *it < nth), nth);
-        self.pulls.truncate(WINDOW as usize);
+    /// A receiver takes pieces only in their order.
+    fn pull(&mut self, now: Instant, piece: Piece, chunk: u64) {
+        self.heard = now;
+        self.has = self.has.max(piece.offset.saturating_sub(WINDOW * chunk));
+        self.pulls.insert(self.pulls.partition_point(|it| it.offset < piece.offset), piece);
+        self.pulls.truncate(PULLS);
     }
 }
