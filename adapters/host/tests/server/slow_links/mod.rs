@@ -15,6 +15,8 @@ use std::time::Duration;
 
 const MBIT: u64 = 125_000;
 const GBIT: u64 = 125_000_000;
+/// A node that starts needs up to two election timeouts to connect and to learn the group's time, however little it lacks.
+const START: Span = Span::millis(300);
 /// The length of the commands that make up what a node lacks.
 const LONG: usize = 10_000;
 
@@ -152,23 +154,6 @@ impl Run {
             while begun < self.case.load * time.as_millis() / 1_000 && self.load.begin(&order) {
                 begun += 1;
             }
-            if std::env::var_os("LOOK").is_some()
-                && time.as_millis()
-                    % (if self.case.rate == MBIT {
-                        1000
-                    } else if self.case.round_trip > Span::millis(1) {
-                        300
-                    } else {
-                        12
-                    })
-                    == 0
-            {
-                println!(
-                    "{} ms: {position} {:?}",
-                    time.as_millis(),
-                    self.world.links.as_ref().unwrap().received
-                );
-            }
             self.load.run(&mut self.world, if self.case.rate == MBIT { 20 } else { 4 });
         }
     }
@@ -197,7 +182,7 @@ fn assert_catches_up(kind: Kind, lacks: Lacks) {
     for case in cases(kind, lacks) {
         let mut run = Run::new(case);
         let needed = Span::secs(case.bytes).divided(case.rate);
-        let allowed = needed.times(2).plus(case.round_trip.times(30));
+        let allowed = needed.times(2).plus(case.round_trip.times(30)).max(START);
         let done = run.load.done;
         let time = run.catch_up(allowed.times(2).max(Span::secs(10)));
         let percent = run.percent_sent();
@@ -206,9 +191,6 @@ fn assert_catches_up(kind: Kind, lacks: Lacks) {
         println!(
             "{case:?}: {percent} % of the bytes, {time:?} of {allowed:?}, load {load}, {elections:?}"
         );
-        if std::env::var_os("LOOK").is_some() {
-            println!("{}", run.world.logs());
-        }
         is_right &= percent <= 130 && time <= allowed && elections.is_empty();
     }
     assert!(is_right);

@@ -13,6 +13,7 @@ use crate::sorted::SortedMap;
 use crate::start::hybrid_cluster::Own;
 use crate::storage::hybrid_replica::Journal;
 use crate::wire::frame::{self, Kind};
+use quorate::__private::pace::Window;
 use quorate::id::{GroupId, Members, Slot};
 use quorate::pbft::Scope;
 use quorate::time::Span;
@@ -83,7 +84,9 @@ impl Outlet {
                 continue;
             }
             let frames = self.frames.entry((node, is_bulk)).or_default();
-            if frames.last().is_none_or(|it| it.len() + item.2.len() > FRAME) {
+            // A frame is read only when it is whole. Several pieces of a window in one frame would leave the link idle for a round trip.
+            let is_piece = item.2.len() >= Window::SHORT as usize;
+            if is_piece || frames.last().is_none_or(|it| it.len() + item.2.len() > FRAME) {
                 frames.push(begun());
             }
             frames.last_mut().into_iter().for_each(|it| wire::push(it, item));
