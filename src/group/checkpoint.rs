@@ -3,6 +3,7 @@
 use super::certified::CertifiedLog;
 use super::outbox::GroupOutbox;
 use super::point::digest_of;
+use super::room::Fill;
 use super::{Checkpoint, Command, Group, HashFunction, Output, Point};
 use crate::event::Event;
 use crate::id::{Digest, Index};
@@ -155,7 +156,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn needs_checkpoint(&self) -> bool {
         let opening = self.opening();
         let is_on_its_way = opening.is_checkpoint && !self.snapshots.is_too_old(opening.epoch);
-        self.uses_log(4) || self.replica.is_heavy(2) || (self.is_state_wanted() && !is_on_its_way)
+        self.has_reached(Fill::Long) || (self.is_state_wanted() && !is_on_its_way)
     }
 
     /// Takes a snapshot of the state at an opening that is a checkpoint.
@@ -172,7 +173,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             }
             self.snapshots.take::<S, H, _>(&mut self.replica, out);
         } else if self.snapshots.is_state_too_large()
-            && (!self.replica.overflows() || self.uses_log(1) || self.replica.has_no_bytes_left())
+            && (!self.replica.overflows()
+                || self.uses_log(Fill::Full)
+                || self.replica.has_no_bytes_left())
         {
             // Normal commands may have made the state smaller before the log was full.
             self.snapshots.measure_again(&self.replica);
@@ -203,6 +206,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             self.certified = CertifiedLog::UNKNOWN;
             self.fetch_state(now, out);
             return Ok(());
+        }
+        if let Some(member) = self.serving.lagging(now.mono)
+            && self.has_reached(Fill::Long)
+        {
+            out.event(Event::TooSlow { member });
         }
         self.replica.step(now, replica::Input::Stored(taken.snapshot), out)?;
         let start = self.replica.raft().log().start().index;

@@ -4,6 +4,7 @@ use super::decided::{LONGEST_KEPT, SHORTEST};
 use super::opening::is_client;
 use super::outbox::GroupOutbox;
 use super::progress::PATIENCE;
+use super::room::Fill;
 use super::{Command, Group, HashFunction, Input, Mode, Output};
 use crate::event::Event;
 use crate::id::{ClientId, NodeId};
@@ -216,7 +217,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
 
     /// Whether no normal command can be committed before the next opening.
     fn is_spent(&self) -> bool {
-        self.decided.is_deserted() || self.uses_log(1)
+        self.decided.is_deserted() || self.uses_log(Fill::Full)
     }
 
     /// Measures how long the election and the first commit take.

@@ -1,6 +1,7 @@
 //! What a member watches: whether the epoch should end although no critical command waits, and whether it does end.
 
 use super::outbox::GroupOutbox;
+use super::room::Fill;
 use super::{Command, Group, HashFunction, Mode, Output};
 use crate::id::Index;
 use crate::machine::Outbox;
@@ -106,11 +107,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// no reason then, and the room for openings is left to critical commands.
     pub(super) fn wishes_to_close(&self) -> bool {
         let is_too_large = self.snapshots.is_state_too_large();
-        if is_too_large && self.uses_log(1) {
+        if is_too_large && self.uses_log(Fill::Full) {
             return false;
         }
         let impatient_at = self.progress.impatient_at(self.election_timeout());
-        ((self.uses_log(2) || self.replica.is_heavy(1)) && !is_too_large)
+        (self.has_reached(Fill::TooLong) && !is_too_large)
             || self.epoch.is_asked_to_close()
             || self.is_state_wanted()
             || self.follows_a_liar()

@@ -36,21 +36,48 @@ impl Limits {
     }
 }
 
+/// How much of the log is used that Raft may use. The rest is for openings: without room for the next ones, no state could be certified
+/// any more, and the log could not be compacted.
+#[derive(Clone, Copy)]
+pub(super) enum Fill {
+    /// The next opening should be a checkpoint.
+    Long,
+    /// The epoch should end for a checkpoint.
+    TooLong,
+    Full,
+}
+
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
-    /// Whether one part in `parts` of the log is used that Raft may use. The rest is for openings: without room for the
-    /// next ones, no state could be certified any more, and the log could not be compacted.
-    pub(super) fn uses_log(&self, parts: usize) -> bool {
+    /// A checkpoint makes a member that catches up begin again. So it comes later then. A liar gains only rarer checkpoints.
+    fn eighths(&self, fill: Fill) -> usize {
+        let is_awaited = self.serving.lagging(self.schedule.now()).is_some();
+        match fill {
+            Fill::Long if is_awaited => 5,
+            Fill::Long => 2,
+            Fill::TooLong if is_awaited => 6,
+            Fill::TooLong => 4,
+            Fill::Full => 8,
+        }
+    }
+
+    /// Whether the entries, the runs or the bytes of the log have reached this mark.
+    pub(super) fn has_reached(&self, fill: Fill) -> bool {
+        self.uses_log(fill) || self.replica.weighs_quarters(self.eighths(fill) as u64)
+    }
+
+    /// Whether the entries or the runs have.
+    pub(super) fn uses_log(&self, fill: Fill) -> bool {
         let (log, limits) = (self.replica.raft().log(), &self.replica.raft().config().limits);
         let runs = limits.runs.saturating_sub(RESERVED);
-        log.last().index >= self.part_of_log(parts)
-            || log.runs().len() >= runs.checked_div(parts).unwrap_or(runs)
+        log.last().index >= self.part_of_log(fill)
+            || log.runs().len() >= runs.saturating_mul(self.eighths(fill)) / 8
     }
 
     /// The index at which so much of the log's entries is used.
-    pub(super) fn part_of_log(&self, parts: usize) -> Index {
+    pub(super) fn part_of_log(&self, fill: Fill) -> Index {
         let (log, limits) = (self.replica.raft().log(), &self.replica.raft().config().limits);
         let all = limits.entries.saturating_sub(reserved(limits));
-        log.start().index.plus(all.checked_div(parts).unwrap_or(all) as u64)
+        log.start().index.plus((all as u64).saturating_mul(self.eighths(fill) as u64) / 8)
     }
 
     /// Whether the log has no room for another opening, and this member has no snapshot at the last one. It then sends no report. The
@@ -71,14 +98,14 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn needs_state_for_room(&self) -> bool {
         self.decided.has_wished()
             && !self.must_leave()
-            && self.uses_log(1)
+            && self.uses_log(Fill::Full)
             && self.lacks_state()
             && !self.is_storing_state()
     }
 
     /// Whether a leader of this epoch may append more entries.
     pub(super) fn has_room(&self) -> bool {
-        !self.uses_log(1) && !self.has_many_failed_leaders()
+        !self.uses_log(Fill::Full) && !self.has_many_failed_leaders()
     }
 
     /// Whether so many leaders in a row have committed nothing that the next one might leave more proposals than a report

@@ -13,6 +13,7 @@
 //! election timeouts, whichever is less. So a lying leader delays a critical command by at most 2 s in this way. Each liar can also cost a member that
 //! lacks entries one election timeout. If a round trip between members takes longer than the election timeout, Raft keeps no leader: raise the timeout.
 
+use super::room::Fill;
 use super::{Command, Group, HashFunction, Input, Mode};
 use crate::id::{Index, Term};
 use crate::raft::Raft;
@@ -114,7 +115,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let steady = is_steady.then(|| Steady {
             until: now.mono.after(raft.config().heartbeat),
             term: raft.term(),
-            last: self.part_of_log(2),
+            last: self.part_of_log(Fill::TooLong),
             runs: raft.log().runs().len(),
         });
         let timers = [

@@ -3,17 +3,26 @@
 use super::outbox::GroupOutbox;
 use super::{Command, Fetch, Group, HashFunction, Output, Segment};
 use crate::bounded::Map;
-use crate::id::{EntryId, Index, Members, Slot};
+use crate::id::{EntryId, Index, Members, Slot, Term};
 use crate::limits::MOST;
 use crate::machine::Outbox;
 use crate::replica::Replica;
 use crate::state_machine::StateMachine;
-use crate::time::Now;
+use crate::time::{Instant, Now};
 use crate::transfer::{Request, Source, Streams};
 use core::ops::Range;
 
 /// The most segments in answer to one request. They fill a first window.
 const BURST: usize = 4;
+
+/// For how many election timeouts a member counts as lagging after it has said so.
+const LAG: u64 = 8;
+
+impl Fetch {
+    /// Says that the sender catches up. No log has this entry, so earlier releases ignore it.
+    pub(super) const LAGGING: Self =
+        Self { epoch: 0, after: EntryId::new(Term::ZERO, Index::new(u64::MAX)) };
+}
 
 /// What other members have asked for.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -21,10 +30,23 @@ pub(super) struct Serving {
     streams: Streams,
     /// The last request of each member that has learned of an opening before this one holds it.
     early: Map<Slot, Fetch, { MOST.members }>,
+    /// The last member that has said that it catches up, and until when that counts.
+    lagging: Slot,
+    lags_until: Instant,
 }
 
 impl Serving {
-    pub(super) const NONE: Self = Self { streams: Streams::NONE, early: Map::new() };
+    pub(super) const NONE: Self = Self {
+        streams: Streams::NONE,
+        early: Map::new(),
+        lagging: Slot::new(0),
+        lags_until: Instant::ORIGIN,
+    };
+
+    /// A member that catches up.
+    pub(super) fn lagging(&self, now: Instant) -> Option<Slot> {
+        (now < self.lags_until).then_some(self.lagging)
+    }
 }
 
 /// The entries up to the end of an opening.
@@ -61,6 +83,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         request: Fetch,
         out: &mut GroupOutbox<'_, X>,
     ) {
+        if request == Fetch::LAGGING {
+            self.serving.lagging = from;
+            self.serving.lags_until = now.mono.after(self.election_timeout().times(LAG));
+            return;
+        }
         let is_early = request.epoch > self.certified_epoch()
             && self.certified.end().is_some_and(|it| it.entry.index <= request.after.index);
         if is_early && self.decided.sources(self.me()).contains(from) {

@@ -31,9 +31,14 @@ impl<S: StateMachine> Replica<S> {
         self.window.bytes()
     }
 
-    /// Whether the log has one part in `parts` of those bytes.
-    pub(crate) fn is_heavy(&self, parts: u64) -> bool {
-        self.window.bytes().saturating_mul(parts) >= self.worth_a_snapshot()
+    /// Whether the log has the bytes that are worth a snapshot.
+    pub(crate) fn is_heavy(&self) -> bool {
+        self.weighs_quarters(4)
+    }
+
+    /// Whether it has so many quarters of them.
+    pub(crate) fn weighs_quarters(&self, quarters: u64) -> bool {
+        self.window.bytes().saturating_mul(4) >= self.worth_a_snapshot().saturating_mul(quarters)
     }
 
     /// Whether a leader refuses commands.

@@ -377,7 +377,7 @@ impl<S: StateMachine> Replica<S> {
             self.stop(out);
             return Ok(());
         };
-        if self.is_crowded() || self.is_heavy(1) {
+        if self.is_crowded() || self.is_heavy() {
             let behind = self.raft.followers_before(snapshot.boundary.index);
             behind.iter().for_each(|member| out.event(Event::TooSlow { member }));
         }

@@ -7,11 +7,13 @@ mod states;
 
 pub use states::{Place, StateChunk};
 
-use super::{Charter, Command, Decree, Group, HashFunction, HeldBack, Input, Mode, client_of};
+use super::{
+    Charter, Command, Decree, Fetch, Group, HashFunction, HeldBack, Input, Mode, client_of,
+};
 use crate::council::member::{CouncilMember, SignedRequest};
 use crate::council::{Request, Work};
 use crate::id::{ClientId, Index, Members, Slot};
-use crate::limits::LONGEST_SNAPSHOT;
+use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
 use crate::transfer::{Copies, Streams};
@@ -38,6 +40,8 @@ pub struct Wiring {
     pub streams: Streams,
     /// The one that this member fetches.
     pub copies: Copies<LONGEST_SNAPSHOT>,
+    /// When it next tells the others that it lags. The origin while it does not.
+    tells_of_lag_at: Instant,
     closings: Closings,
     /// Until when this primary waits for more requests, by the council's clock.
     pub gathers_until: Option<Instant>,
@@ -57,6 +61,7 @@ impl Wiring {
             accused: Members::NONE,
             streams: Streams::NONE,
             copies: Copies::default(),
+            tells_of_lag_at: Instant::ORIGIN,
             closings: Closings::new(others),
             gathers_until: None,
             told: Default::default(),
@@ -106,12 +111,28 @@ impl Wiring {
         self.closings.hear(Members::only(from).shared(self.others));
     }
 
-    /// Neither machine has news for the other, and the group is in this mode.
-    pub fn settle(&mut self, now: Instant, mode: Mode) {
+    /// Neither machine has news for the other.
+    /// Returns what to tell which members, once in each election timeout for which this one has been behind.
+    #[must_use]
+    pub fn settle<S: StateMachine<Command: Command>, H: HashFunction>(
+        &mut self,
+        now: Instant,
+        group: &Group<S, H>,
+    ) -> Option<(Members, Fetch)> {
+        let mode = group.mode();
         self.closings.watch(now, mode);
         if mode != Mode::Behind {
             self.copies.want(None);
+            self.tells_of_lag_at = Instant::ORIGIN;
+            return None;
         }
+        // The state of a board is one message.
+        if IS_INLINE || now < self.tells_of_lag_at {
+            return None;
+        }
+        let former =
+            core::mem::replace(&mut self.tells_of_lag_at, now.after(group.election_timeout()));
+        (former != Instant::ORIGIN).then_some((self.others, Fetch::LAGGING))
     }
 
     /// Whom to tell that the group's time is [held back](Group::held_back). Call this for each packet that is no such word, so an idle

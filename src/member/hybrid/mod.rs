@@ -167,7 +167,9 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         if let Some(checkpoint) = self.errands.state.take() {
             self.ask_for_state(checkpoint, cx);
         }
-        self.wiring.settle(cx.now.mono, self.group.mode());
+        if let Some((to, request)) = self.wiring.settle(cx.now.mono, &self.group) {
+            self.constitution().tell(to, messages::Topic::Fetch(request), cx);
+        }
     }
 
     /// Tells the council what the group wants, and gives it the time. Returns whether either may have more to do.

@@ -256,11 +256,35 @@ fn every_transfer_ends_although_datagrams_are_lost_and_overtake_each_other() {
     }
 }
 
+/// The member returns at each stage of the log between two snapshots.
+fn assert_no_snapshot_restarts_it<M: DepotMode>() {
+    for stage in 0..8 {
+        let case = Case { bytes: 500_000, entries: 4_096, ..cases()[0] };
+        let mut run = Run::<M>::new(case);
+        for _ in 0..stage * 230 {
+            assert_eq!(run.group.ask(0, &Request::Normal(vec![])), Ok(Outcome::Done(())));
+        }
+        run.catch_up(Span::secs(30));
+        assert!(run.percent_sent() <= 150, "stage {stage}: {} %", run.percent_sent());
+    }
+}
+
 #[test]
-fn a_leader_says_so_if_the_link_is_too_slow_for_the_load() {
+fn a_snapshot_that_is_due_waits_for_a_member_that_catches_up() {
+    assert_no_snapshot_restarts_it::<Raft<Depot>>();
+    assert_no_snapshot_restarts_it::<Hybrid<Depot, TestKeys>>();
+}
+
+fn assert_says_too_slow<M: DepotMode>() {
     let case = Case { rate: GBIT, load: 2_000, bytes: 2_000_000, entries: 8_192, ..cases()[0] };
-    let mut run = Run::<Raft<Depot>>::new(case);
+    let mut run = Run::<M>::new(case);
     run.group.hosts[run.late].link.rate = Some(MBIT);
     run.catch_up(Span::secs(10));
     assert!(run.count(|it| matches!(it, Event::TooSlow { .. })) > 0);
+}
+
+#[test]
+fn an_event_says_so_if_the_link_is_too_slow_for_the_load() {
+    assert_says_too_slow::<Raft<Depot>>();
+    assert_says_too_slow::<Hybrid<Depot, TestKeys>>();
 }

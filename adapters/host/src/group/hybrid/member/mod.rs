@@ -360,7 +360,10 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
                 }
             }
         }
-        self.wiring.settle(now.mono, self.group().mode());
+        let group = self.node.driver.core().inner().group();
+        if let Some((to, request)) = self.wiring.settle(now.mono, group) {
+            effects.push(Effect::Send(to, Packet::Fetch(request)));
+        }
         self.answer_accepted(effects);
         if !self.is_among_many {
             self.node.driver.expected_version = self.council.expected_version();
