@@ -74,6 +74,10 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         let Some(next) = next.filter(|_| !self.council.has_request(&it.signed)) else {
             return Attendance::Enough;
         };
+        // The council may order this request after the change that is under way, and the members are others then.
+        if nodes.charter().plans_change() {
+            return Attendance::Unknown;
+        }
         let call = &mut self.generations.roll_call;
         call.take_if(|call| call.name != it.name || call.next != next);
         let call = call.get_or_insert_with(|| RollCall {

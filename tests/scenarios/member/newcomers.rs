@@ -5,7 +5,7 @@ use quorate::__private::sandbox::{Disk, Route};
 use quorate::event::Ignored;
 use quorate::group::Answer;
 use quorate::id::NodeId;
-use quorate::member::client::Refusal;
+use quorate::member::client::{Input, Refusal};
 use quorate::member::{Config, Keys, PublicKey};
 use quorate::rules::Policy;
 
@@ -199,6 +199,19 @@ fn below_rules_8_a_group_that_can_spare_a_member_adds_a_node_that_does_not_run()
     operate(group, &add(5));
     assert_nodes(group, &[1, 2, 3, 4, 5], &[]);
     assert_serves(group);
+}
+
+#[test]
+fn a_roll_call_during_one_change_admits_no_second_one_that_stops_the_group() {
+    for pause in 0..20 {
+        let group = &mut working(&config(7).with_upgrades(Policy::Keep), 1);
+        group.users[0] = group.new_user(OPERATOR).unwrap();
+        group.step_user(OPERATOR, Input::Ask(&add(5))).unwrap();
+        group.run(Span::millis(pause));
+        group.ask(0, &add(6)).unwrap();
+        group.run(Span::secs(5));
+        assert_eq!(nodes(group).voters.len(), 5, "after {pause} ms");
+    }
 }
 
 #[test]
