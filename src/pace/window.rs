@@ -115,7 +115,9 @@ impl Window {
         let is_used = self.delivered > 0;
         // If this sender has made no queue, the way itself may have become longer.
         let has_made_queue = is_used && self.bytes > LEAST;
-        self.shortest = if has_made_queue { self.shortest } else { timeout }.min(round_trip);
+        // It grows only up to the timeout, or peers behind one link would take each other's queues for the way, and lengthen them without end.
+        let most = if has_made_queue { self.shortest } else { self.shortest.max(timeout) };
+        self.shortest = most.min(round_trip);
         let allowed = allowed_queue(timeout);
         let queue = round_trip.minus(self.shortest);
         self.is_clear = self.is_short(round_trip, timeout);

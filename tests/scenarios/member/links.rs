@@ -238,6 +238,22 @@ fn a_hybrid_member_gets_entries_once_and_at_the_speed_of_its_link() {
     cases().into_iter().map(lacks_entries).for_each(assert_catches_up::<Hybrid<Depot, TestKeys>>);
 }
 
+/// The other members are near each other, so the group has a short timeout.
+fn assert_far_member_catches_up<M: DepotMode>(lacks_state: bool) {
+    let mut run = Run::<M>::new(Case { rate: GBIT, load: 300, lacks_state, ..cases()[0] });
+    run.case.round_trip = Span::millis(300);
+    run.group.hosts[run.late].link.latency = Span::millis(150);
+    run.group.jitter = Span::ZERO;
+    let longest = Span::secs(20);
+    assert!(run.catch_up(longest) < longest);
+}
+
+#[test]
+fn a_member_catches_up_although_its_round_trip_is_longer_than_the_timeout() {
+    assert_far_member_catches_up::<Raft<Depot>>(true);
+    assert_far_member_catches_up::<Raft<Depot>>(false);
+}
+
 fn assert_ends<M: DepotMode>(case: Case) {
     let longest = Span::secs(1_000);
     let mut run = Run::<M>::new(case);
