@@ -38,6 +38,8 @@ pub(super) struct Progress {
     pub(super) window: Window,
     /// The snapshot transfer to the follower, if there is one.
     pub(super) sending: Option<super::snapshot::Sending>,
+    /// Whether the follower has replied to a chunk since it last had the log, or was silent.
+    pub(super) is_receiving: bool,
     /// A read of the follower that waits for a round.
     pub(super) read_request: Option<ReadRequest>,
     /// The catch-up round (4.2.1): its last entry, when it began, and whether the follower received the
@@ -133,6 +135,7 @@ impl Leadership {
             heard: now,
             window: Window::NEW,
             sending: None,
+            is_receiving: false,
             read_request: None,
             catch_up_end: next,
             catch_up_began: now,
@@ -195,6 +198,7 @@ impl Leadership {
             // A silent follower may return behind another link.
             if now.since(peer.heard) > config.election_timeout {
                 peer.window = Window::NEW;
+                peer.is_receiving = false;
             }
             peer.window.sent(now, self.round);
             peer.sending.iter_mut().for_each(|it| it.heartbeat(self.round));

@@ -69,6 +69,7 @@ impl Raft {
         }
         if matched >= start {
             peer.sending = None;
+            peer.is_receiving = false;
         }
         peer.next = peer.next.max(peer.matched.next());
         (peer.probing, peer.waiting) = (false, false);

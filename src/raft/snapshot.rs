@@ -105,6 +105,12 @@ impl Raft {
         self.answering(|peer| peer.sending.is_some_and(|it| it.offset() >= least)) != Members::NONE
     }
 
+    /// Whether this follower is sent a snapshot, and has replied to no chunk yet: neither of this snapshot nor of one that it has replaced.
+    pub(crate) fn begins_transfer(&self, to: Slot) -> bool {
+        let Role::Leader(leading) = &self.role else { return false };
+        leading.peers.get(to.position()).is_some_and(|it| it.sending.is_some() && !it.is_receiving)
+    }
+
     /// The followers that still reply, and have not been sent all entries up to this one. A snapshot there would make them begin again.
     pub(crate) fn followers_before(&self, index: Index) -> Members {
         self.answering(|peer| peer.next <= index)
@@ -196,6 +202,7 @@ impl Raft {
         let now = self.now;
         let timeout = self.config.election_timeout;
         let peer = self.record_reply(from, term, round, out)?;
+        peer.is_receiving = peer.sending.is_some();
         let sending = peer.sending.filter(|it| it.digest == digest && received <= size)?;
         let sent = if received > sending.received {
             // The follower has more than was sent if another leader has begun the transfer.

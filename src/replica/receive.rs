@@ -121,7 +121,7 @@ impl<S: StateMachine> Replica<S> {
         out: &mut X,
     ) -> Result<(), Refused> {
         if let raft::Message::Received { .. } = message {
-            self.renew_snapshot(out);
+            self.renew_snapshot(from, out);
         }
         let input = raft::Input::Message { from, message: self.with_early_chunks(*message) };
         let (raft, mut raft_out) = self.raft_with_outbox(now, source, out);

@@ -10,7 +10,7 @@ use crate::bounded::List;
 use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, digest};
 use crate::event::Event;
 use crate::hlc::Stamp;
-use crate::id::EntryId;
+use crate::id::{EntryId, Slot};
 use crate::limits;
 use crate::machine::{Outbox, Refused};
 use crate::membership::Roster;
@@ -170,11 +170,12 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// A follower begins to receive the snapshot. If many entries follow that, the leader takes a new one. So most of the log is free for the
-    /// entries that come during the transfer.
-    pub(super) fn renew_snapshot<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
+    /// entries that come during the transfer. It does so only once, because as many entries may come in each round trip.
+    pub(super) fn renew_snapshot<X: Outbox<Output> + ?Sized>(&mut self, to: Slot, out: &mut X) {
         let after = self.applied.entry.index.above(self.raft.log().start().index);
         let is_old = after > self.raft.config().limits.entries as u64 / 8;
-        if is_old && self.raft.is_sending() && !self.raft.has_sent(1) && self.may_take_snapshot() {
+        let is_first = self.raft.begins_transfer(to) && !self.raft.has_sent(1);
+        if is_old && is_first && self.may_take_snapshot() {
             self.begin_snapshot(out);
         }
     }

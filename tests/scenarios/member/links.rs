@@ -254,6 +254,33 @@ fn a_member_catches_up_although_its_round_trip_is_longer_than_the_timeout() {
     assert_far_member_catches_up::<Raft<Depot>>(false);
 }
 
+/// How many snapshots a far member installs in ten seconds after its return, while a command comes after each such pause.
+fn snapshots_installed(pause: Span) -> usize {
+    let mut run = Run::<Raft<Depot>>::new(Case { bytes: 100, entries: 512, ..cases()[3] });
+    run.group.client_link.latency = Span::ZERO;
+    run.group.hosts.iter_mut().for_each(|it| it.link.latency = Span::ZERO);
+    run.group.hosts[run.late].link.latency = Span::millis(150);
+    run.group.jitter = Span::ZERO;
+    let load = |run: &mut Run<_>, seconds: u64| {
+        for _ in 0..seconds * 1_000_000 / pause.as_micros() {
+            run.begin(64);
+            run.group.run(pause);
+        }
+    };
+    load(&mut run, 3);
+    run.group.notes = Some(Vec::new());
+    run.group.start(run.late).unwrap();
+    load(&mut run, 10);
+    run.count(|it| matches!(it, Event::Installed { .. }))
+}
+
+/// Each round trip brings more than an eighth of the log.
+#[test]
+fn a_leader_renews_its_snapshot_only_once_for_a_member_that_returns() {
+    let installed = [3_000, 3_500, 4_000, 4_500].map(Span::micros).map(snapshots_installed);
+    assert!(installed.iter().all(|it| (1..=2).contains(it)), "{installed:?}");
+}
+
 fn assert_ends<M: DepotMode>(case: Case) {
     let longest = Span::secs(1_000);
     let mut run = Run::<M>::new(case);
