@@ -126,3 +126,16 @@ fn a_node_whose_folder_is_deleted_acknowledges_nothing_although_nobody_checks_it
     let line = crate::groups::await_failure(&mut group, 1);
     assert!(line.contains("the data folder was deleted"), "{line}");
 }
+
+#[test]
+fn a_node_whose_files_are_deleted_acknowledges_nothing_although_their_folders_stay() {
+    let mut group = raft(1).start();
+    group.ask("lease acquire db --holder ann --for 1h").done();
+    for file in fs::read_dir(group.folder(1).join("log")).unwrap() {
+        // The node may just have renamed it.
+        let _ = fs::remove_file(file.unwrap().path());
+    }
+    assert_ne!(group.ask("lease acquire door --holder ann --for 1h --timeout 3s").code, Some(0));
+    let line = crate::groups::await_failure(&mut group, 1);
+    assert!(line.contains("the data folder was deleted or emptied"), "{line}");
+}

@@ -9,29 +9,32 @@ use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 /// A folder of the operating system.
 ///
 /// Opening or listing is tried again for ten seconds while it fails for a [passing](crate::disk::transient) reason, such as too
-/// many open files, because it has changed nothing; a failed write or sync is never tried again. A sync fails once the folder is deleted.
+/// many open files, because it has changed nothing; a failed write or sync is never tried again. The sync of a file fails once something
+/// else than this value has deleted the file.
 #[derive(Debug)]
 pub struct RealDisk {
     path: PathBuf,
     /// Kept open, so that a sync reaches this folder even if its path is renamed.
     folder: File,
-    /// Whether the file system counts the links of a folder.
-    counts_links: bool,
+    /// The inodes of the open files that must have a link: they had one when they were opened, and this disk has not removed it.
+    linked: Mutex<Vec<Weak<u64>>>,
 }
 
-/// Why a sync fails in a folder that was deleted. Its open files still take writes, but the node cannot read them after a restart.
-pub(crate) const GONE: &str = "the data folder was deleted while the node ran, so the node can store nothing; treat it as a node that \
-    has lost its disk";
+/// Why the sync of a deleted file fails. It still takes writes, but the node cannot read them after a restart.
+pub(crate) const GONE: &str = "the data folder was deleted or emptied while the node ran, so the node can store nothing; treat it as a \
+    node that has lost its disk";
 
 /// An open file of a [`RealDisk`], with its path for error messages.
 #[derive(Debug)]
 pub struct RealFile {
     path: PathBuf,
     file: File,
+    inode: Arc<u64>,
 }
 
 impl RealDisk {
@@ -41,25 +44,37 @@ impl RealDisk {
         make_folder(&path)?;
         let folder =
             repeat(|| File::open(&path)).map_err(|e| Error::new("open", show(&path), e))?;
-        let counts_links = folder.metadata().is_ok_and(|it| it.nlink() > 0);
-        Ok(RealDisk { path, folder, counts_links })
-    }
-
-    /// Fails if the folder was deleted.
-    fn check_folder(&self) -> Result<(), Error> {
-        if self.counts_links && self.folder.metadata().is_ok_and(|it| it.nlink() == 0) {
-            let source = io::Error::new(io::ErrorKind::NotFound, GONE);
-            return Err(Error::Io { action: "sync", file: show(&self.path), source });
-        }
-        Ok(())
+        Ok(RealDisk { path, folder, linked: Mutex::default() })
     }
 
     fn open_with(&self, name: &str, options: &OpenOptions) -> Result<RealFile, Error> {
         let path = self.path.join(name);
-        match repeat(|| options.open(&path)) {
-            Ok(file) => Ok(RealFile { path, file }),
-            Err(error) => Err(Error::new("open", show(&path), error)),
+        let failed = |error| Error::new("open", show(&path), error);
+        let file = repeat(|| options.open(&path)).map_err(failed)?;
+        let metadata = file.metadata().map_err(failed)?;
+        let inode = Arc::new(metadata.ino());
+        let mut linked = self.linked();
+        linked.retain(|it| it.strong_count() > 0);
+        // Some file systems count no links.
+        linked.extend((metadata.nlink() > 0).then(|| Arc::downgrade(&inode)));
+        Ok(RealFile { path, file, inode })
+    }
+
+    fn linked(&self) -> MutexGuard<'_, Vec<Weak<u64>>> {
+        self.linked.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// This disk is about to unlink the file with this path, if there is one.
+    fn give_up(&self, path: &Path) {
+        if let Ok(metadata) = fs::symlink_metadata(path) {
+            self.linked().retain(|it| it.upgrade().is_some_and(|it| *it != metadata.ino()));
         }
+    }
+
+    /// Whether something else has deleted this file.
+    fn has_lost(&self, file: &RealFile) -> bool {
+        file.file.metadata().is_ok_and(|it| it.nlink() == 0)
+            && self.linked().iter().any(|it| it.ptr_eq(&Arc::downgrade(&file.inode)))
     }
 }
 
@@ -120,17 +135,24 @@ impl Disk for RealDisk {
 
     fn sync(&self, file: &RealFile) -> Result<(), Error> {
         file.file.sync_data().map_err(|e| Error::new("sync", show(&file.path), e))?;
-        self.check_folder()
+        if self.has_lost(file) {
+            let source = io::Error::new(io::ErrorKind::NotFound, GONE);
+            return Err(Error::Io { action: "sync", file: show(&file.path), source });
+        }
+        Ok(())
     }
 
     fn rename(&self, from: &str, to: &str) -> Result<(), Error> {
         let path = self.path.join(from);
-        let renamed = fs::rename(&path, self.path.join(to));
+        let target = self.path.join(to);
+        self.give_up(&target);
+        let renamed = fs::rename(&path, target);
         renamed.map_err(|e| Error::new("rename", show(&path), e))
     }
 
     fn remove(&self, name: &str) -> Result<(), Error> {
         let path = self.path.join(name);
+        self.give_up(&path);
         fs::remove_file(&path).map_err(|e| Error::new("remove", show(&path), e))
     }
 
@@ -168,4 +190,22 @@ fn is_mounted_on_image(path: &Path, above: &Path, error: &io::Error) -> bool {
 
 fn show(path: &Path) -> String {
     path.display().to_string()
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sync_fails_only_if_something_else_has_deleted_the_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let disk = RealDisk::open(folder.path()).unwrap();
+        let [removed, replaced, moved] = ["a", "b", "c"].map(|it| disk.create(it, 8).unwrap());
+        disk.remove("a").unwrap();
+        disk.rename("c", "b").unwrap();
+        [&removed, &replaced, &moved].into_iter().for_each(|it| disk.sync(it).unwrap());
+        fs::remove_file(folder.path().join("b")).unwrap();
+        assert!(disk.sync(&moved).unwrap_err().to_string().contains(GONE));
+    }
 }
