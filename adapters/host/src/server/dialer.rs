@@ -2,7 +2,7 @@
 //!
 //! A link resolves the name, and lets its addresses [race](Race). On each winner it lets the node's handshake decide. If none is accepted, or the
 //! connection is lost, the link drops the frames that wait, pauses, and begins again. The protocol sends again what matters. The pauses grow while
-//! the other node is away, until that connects to this one. A node that is there is asked at a steady pace: the checks for rivals and copies count on that.
+//! the other node is away, until that connects to this one. A node that answers is asked at a steady pace: the checks for rivals and copies count on that.
 
 use super::io::{Bytes, ConnectionId, Dial, Happened, Lane, Report, Told};
 use super::kind::Node;
@@ -167,7 +167,7 @@ struct Link {
     race: Race<ConnectionId>,
     /// The address that the other node has given, if the name does not stand for it.
     given: Option<SocketAddr>,
-    /// Since when no address has taken a connection, and when the last attempt failed.
+    /// Since when no node has answered, and when the last attempt failed.
     failing: Option<(Instant, Instant)>,
     /// When the last attempt began.
     began: Instant,
@@ -493,6 +493,8 @@ impl Io {
             }
             return;
         };
+        // A proxy may accept connections for a node that is away.
+        link.failing = link.failing.filter(|_| !matches!(report, Report::Frames(_)));
         let lost = |error| match error {
             frame::Error::Io(error) => Miss::Lost(error),
             _ => Miss::Lost(ErrorKind::ConnectionReset.into()),
@@ -518,7 +520,6 @@ impl Io {
                 let attempt = Attempt { link: id, connection, address, has_moved };
                 if matches!(report, Report::Connected(_)) {
                     link.state = State::Trying { attempt, stage, is_plain: false, until };
-                    link.failing = None;
                     self.suspend_race(id);
                 }
                 (attempt, stage, false)

@@ -8,6 +8,7 @@
 //! | A single question | each step has a sixteenth of the caller's timeout, at least 1 s and at most 8 s |
 //! | A stranger at a council's port | has 2 s for each step. For a minute after one has timed out it has 8 s, while half of the room for strangers is free |
 //! | A node that is away | the pause between attempts grows to 0.5 s, and between look-ups to 2 s. A member that returns and connects is reached at once |
+//! | A proxy that accepts and closes | the node behind it is away: only a frame shows that a node is there |
 
 use quorate::time::{Instant, Span};
 use std::collections::VecDeque;

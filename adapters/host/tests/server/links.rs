@@ -70,6 +70,23 @@ fn an_attempt_has_two_seconds_and_an_answer_five_and_the_pause_is_50_ms() {
 }
 
 #[test]
+fn the_pause_grows_behind_a_proxy_that_accepts_and_closes() {
+    // A Raft node tries the old hello at once after every second attempt.
+    for (kind, port, most) in [(Raft, 7_002, 16), (Hybrid, 7_102, 11)] {
+        let mut world = World::of(kind.founders(4), [1], Elsewhere::Answers);
+        let mut closed = 0;
+        while world.millis() < 25_000 {
+            world.pass(10);
+            for _ in std::mem::replace(&mut closed, world.attempts_on(port).len())..closed {
+                drop(world.answer(port));
+            }
+        }
+        let late = world.attempts_on(port).into_iter().filter(|it| *it >= 20_000).count();
+        assert!((9..=most).contains(&late), "{kind:?}: {late}");
+    }
+}
+
+#[test]
 fn the_log_says_when_a_member_is_away_and_when_it_is_back() {
     let mut world = alone(Elsewhere::Refuses);
     world.pass(4_999);
@@ -92,7 +109,8 @@ fn a_member_that_hangs_up_twice_gets_the_old_hello_for_a_minute() {
     world.jump(59_999);
     world.settle();
     assert!(is_old(&world.answer(7_002)));
-    world.pass(50);
+    // The member has not answered for a minute, so the pause is the longest.
+    world.pass(500);
     assert!(!is_old(&world.answer(7_002)));
 }
 
