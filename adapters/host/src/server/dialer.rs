@@ -226,9 +226,11 @@ impl Links {
         }
     }
 
-    /// Uses none of the numbers that an earlier run has given. No link may have taken a step yet.
-    pub(super) const fn count_on_from(&mut self, earlier: &Self) {
+    /// Uses none of the numbers that an earlier run has given, and keeps the addresses that it had. No link may have taken a step yet.
+    pub(super) fn go_on_from(&mut self, earlier: &mut Self) {
         self.last = earlier.last;
+        self.names = std::mem::take(&mut earlier.names);
+        self.names.values_mut().for_each(Lookup::expire);
     }
 
     /// Whether bulk data for this link would be dropped.
@@ -308,7 +310,7 @@ impl Io {
     /// The other node has connected to this one, so the link returns to its shortest pause.
     pub(super) fn wake_link(&mut self, id: LinkId) {
         let Some(link) = self.links.all.get_mut(&id) else { return };
-        self.links.names.remove(&link.target.address);
+        self.links.names.get_mut(&link.target.address).into_iter().for_each(Lookup::expire);
         if link.failing.take().is_some() {
             self.after(Span::ZERO);
         }
@@ -368,16 +370,10 @@ impl Io {
         let Some(link) = self.links.all.get_mut(&id) else { return };
         let lookup = self.links.last.advance();
         (link.state, link.began) = (State::Resolving(lookup), self.now.mono);
-        if let Ok(address) = link.target.address.parse() {
-            return self.begin_race(node, id, Ok(vec![address]));
-        }
-        let now = self.now.mono;
-        if let Some(last) = self.links.names.get(&link.target.address).filter(|it| !it.is_due(now))
-        {
-            let found = last
-                .failure()
-                .map_or_else(|| Ok(last.addresses(now)), |it| Err(io::Error::other(it)));
-            return self.begin_race(node, id, found);
+        let last = self.links.names.get(&link.target.address);
+        let is_known = last.is_some_and(|it| !it.is_due(self.now.mono));
+        if is_known || link.target.address.parse::<SocketAddr>().is_ok() {
+            return self.begin_race(node, id);
         }
         let (resolve, name) = (Arc::clone(&self.links.resolve), link.target.address.clone());
         self.run(move || Happened::Resolved(lookup, resolve(&name)));
@@ -397,20 +393,23 @@ impl Io {
         }
         let mut last = self.links.names.remove(&name).unwrap_or_default();
         last.begin(self.now.mono);
-        last.end(self.now.mono, found.as_ref().cloned().map_err(ToString::to_string));
+        last.end(self.now.mono, found.map_err(|it| it.to_string()));
         self.links.names.insert(name, last);
-        self.begin_race(node, id, found);
+        self.begin_race(node, id);
     }
 
-    /// Tries the addresses that the name stands for, and then the one that the other node has given.
-    fn begin_race(&mut self, node: &mut dyn Node, id: LinkId, found: io::Result<Vec<SocketAddr>>) {
+    /// Tries the addresses that the name last stood for, and then the one that the other node has given.
+    fn begin_race(&mut self, node: &mut dyn Node, id: LinkId) {
         let Some(link) = self.links.all.get_mut(&id) else { return };
-        let named = found.as_deref().unwrap_or_default();
-        (link.race, link.given) =
-            (Race::default(), node.given_address(id).filter(|it| !named.contains(it)));
-        link.race.add(named);
+        let last = self.links.names.get(&link.target.address);
+        let mut named = last.map(|it| it.addresses(self.now.mono)).unwrap_or_default();
+        named.extend(link.target.address.parse::<SocketAddr>());
+        let failure = last.and_then(Lookup::failure);
+        link.given = node.given_address(id).filter(|it| failure.is_some() || !named.contains(it));
+        link.race = Race::default();
+        link.race.add(&named);
         link.race.add(link.given.as_slice());
-        link.failure = found.err().map(Failure::Unresolved);
+        link.failure = failure.map(|it| Failure::Unresolved(io::Error::other(it)));
         self.try_next(node, id);
     }
 

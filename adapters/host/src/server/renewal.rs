@@ -69,7 +69,7 @@ impl Server {
             Ok(mut next) => {
                 next.io.now = self.io.now;
                 next.learner = next.learner.or(self.learner.take());
-                next.io.links.count_on_from(&self.io.links);
+                next.io.links.go_on_from(&mut self.io.links);
                 next.io.connections.accept_as(&self.io.connections);
                 next.io.outputs.splice(..0, self.io.outputs.drain(..));
                 *self = next;

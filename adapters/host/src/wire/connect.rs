@@ -4,6 +4,7 @@
 //! |---|---|
 //! | A name with several addresses | all are tried, 250 ms apart, IPv6 and IPv4 in turns (RFC 8305) |
 //! | A slow name server | a member waits for it. A client asks other nodes meanwhile, and uses the late answer |
+//! | A look-up that fails | the addresses of the last answer are tried, however old it is |
 //! | A distant node | a client gives each step a second: look-up, TCP, TLS, hello, question. Later rounds give more, up to its timeout. Members and signed clients begin with 2 s, and give up to 8 s after timeouts |
 //! | A single question | each step has a sixteenth of the caller's timeout, at least 1 s and at most 8 s |
 //! | A stranger at a council's port | has 2 s for each step. For a minute after one has timed out it has 8 s, while half of the room for strangers is free |
@@ -18,7 +19,7 @@ use std::net::SocketAddr;
 const STAGGER: Span = Span::millis(250);
 /// The most addresses of one race.
 const ADDRESSES: usize = 64;
-/// How long a look-up has before the answer of the last one is used, and how old that answer may be.
+/// How long a look-up has before the answer of the last one is used, and how old that answer may be for that.
 const PROMPT: Span = Span::millis(50);
 const USABLE: Span = Span::secs(30);
 
@@ -161,18 +162,24 @@ impl Lookup {
         let begins = self.is_due(now);
         if begins {
             if self.answered.is_some_and(|it| now.since(it.1) > USABLE) {
-                *self = Self::default();
+                self.expire();
+                self.failure = None;
             }
             self.running_since = Some(now);
         }
         begins
     }
 
-    /// Takes the answer.
+    /// Lets the next look-up begin at once, and be awaited.
+    pub(crate) const fn expire(&mut self) {
+        (self.answered, self.passed_over) = (None, 0);
+    }
+
+    /// Takes the answer. A failure keeps the addresses.
     pub fn end(&mut self, now: Instant, answer: Result<Vec<SocketAddr>, String>) {
         self.answered = Some((self.answered.map_or(now, |it| it.0), now));
-        (self.running_since, self.failure) = (None, answer.as_ref().err().cloned());
-        self.found = answer.unwrap_or_default();
+        self.running_since = None;
+        self.failure = answer.map(|found| self.found = found).err();
     }
 
     /// Whether an answer is awaited.
@@ -190,7 +197,8 @@ impl Lookup {
     /// The addresses that may be tried now.
     #[must_use]
     pub fn addresses(&self, now: Instant) -> Vec<SocketAddr> {
-        let waits = self.running_since.is_some_and(|it| now.since(it) < PROMPT);
+        let waits =
+            self.running_since.is_some_and(|it| self.answered.is_none() || now.since(it) < PROMPT);
         let mut all = if waits { Vec::new() } else { self.found.clone() };
         let first = self.passed_over % all.len().max(1);
         all.rotate_left(first);

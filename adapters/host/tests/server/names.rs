@@ -4,8 +4,8 @@ use crate::files::{hybrid_file, parse_hybrid};
 use crate::links::{naming_second, with_name};
 use quorate::time::{Instant, Span};
 use quorate_host::__private::{Lookup, Race};
-use quorate_kit::Kind::Raft;
-use quorate_kit::simulated::{Computer, Elsewhere, World, config_of};
+use quorate_kit::Kind::{Cluster, Council, Hybrid, HybridCluster, Raft};
+use quorate_kit::simulated::{Computer, Elsewhere, FOLDER, Launch, World, address, config_of};
 use std::net::SocketAddr;
 
 fn at(millis: u64) -> Instant {
@@ -90,4 +90,29 @@ fn a_late_answer_serves_the_next_client_and_questions_become_rare() {
     name.end(at(25_000), Ok(found));
     assert!(!name.begin(at(26_999)) && name.begin(at(60_000)));
     assert!(name.addresses(at(61_000)).is_empty(), "the answer is too old");
+    name.end(at(62_000), Err("no name server".to_owned()));
+    assert_eq!((name.addresses(at(62_000)).len(), name.failure()), (1, Some("no name server")));
+}
+
+#[test]
+fn every_kind_of_node_keeps_the_last_addresses_while_look_ups_fail() {
+    for kind in [Raft, Cluster, Council, Hybrid, HybridCluster] {
+        let plan = kind.founders(4);
+        let first = |id| if id == 2 { "two:7002".to_owned() } else { address(id) };
+        let second =
+            |id| if id == 2 { "two:7102".to_owned() } else { format!("127.0.0.1:710{id}") };
+        let config = plan.node(&plan.group(&first, &second), 1, FOLDER).build().unwrap();
+        let computer = Computer::new(1);
+        let names = ["two:7002", "two:7102"]
+            .map(|it| (it.to_owned(), vec![([127, 0, 0, 1], 8_008).into()]));
+        computer.state().names.extend(names);
+        let mut world = World::of(plan, [], Elsewhere::Refuses);
+        world.start_as(Launch { config, computer, ..world.launch(1) });
+        world.pass(1_000);
+        world[1].computer.state().names.clear();
+        world.pass(40_000);
+        world.attempts.clear();
+        world.pass(2_000);
+        assert!(!world.attempts_on(8_008).is_empty(), "{kind:?}");
+    }
 }
