@@ -104,10 +104,9 @@ async fn attend(peer: Arc<Peer>, routes: Router, tls: Option<Identity>, log: Arc
         let stream = select! {
             shaken = shaken => match shaken {
                 Ok(Ok(stream)) => stream,
-                // Browsers open connections that they do not use, and so do probes of a port.
-                Ok(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => return,
-                Ok(Err(error)) => return log.say(&explain(error)),
-                Err(_) => return,
+                Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidData => return log.say(&explain(error)),
+                // Browsers open connections that they do not use, and checks of a port close or reset theirs.
+                Ok(Err(_)) | Err(_) => return,
             },
             () = peer.ending_for(FRESH) => return,
         };

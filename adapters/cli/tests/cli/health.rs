@@ -139,3 +139,23 @@ fn a_node_whose_files_are_deleted_acknowledges_nothing_although_their_folders_st
     let line = crate::groups::await_failure(&mut group, 1);
     assert!(line.contains("the data folder was deleted or emptied"), "{line}");
 }
+
+#[test]
+fn a_check_of_a_port_causes_no_warning() {
+    let mut group = crate::groups::launch(Kind::Hybrid, 4).secured().write();
+    let http = quorate_kit::free_addresses(1)[0].to_string();
+    group.start_with(1, &format!("--http {http}"));
+    group.await_line(1, "answers HTTPS");
+    group.await_line(1, " listens on ");
+    for address in [&group.address(1), &group.council_address(1), &http] {
+        for linger in [None, Some(std::time::Duration::ZERO)] {
+            let check = TcpStream::connect(address).unwrap();
+            rustix::net::sockopt::set_socket_linger(&check, linger).unwrap();
+        }
+    }
+    // This is the first warning of its kind, and the next would come a second later.
+    assert_eq!(get(http.parse().unwrap(), "/livez"), None);
+    group.await_line(1, "a client of HTTPS was not served");
+    let log = group.log(1);
+    assert!(!log.contains("reset") && !log.contains("dropped"), "{log}");
+}
