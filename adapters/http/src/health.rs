@@ -1,5 +1,6 @@
 //! `/livez` and `/readyz`: whether to restart the node, and whether to send it clients.
 
+use crate::counters::Counters;
 use crate::gateway::Gateway;
 use crate::metrics;
 use crate::node::{self, Row};
@@ -10,7 +11,7 @@ use axum::response::{IntoResponse as _, Response};
 use quorate_host::clock::Pulse;
 use quorate_host::tls;
 use quorate_tokio::__private::call;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// For how long the event loop of a living node may take no turn.
@@ -24,6 +25,7 @@ pub(crate) struct Health {
     ready: Shared<Result<(), String>>,
     pub(crate) status: Shared<Vec<Row>>,
     pub(crate) metrics: Shared<metrics::Node>,
+    pub(crate) counters: Arc<Mutex<Counters>>,
 }
 
 impl Gateway {

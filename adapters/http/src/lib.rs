@@ -42,6 +42,7 @@ mod census;
 mod changes;
 mod cluster;
 mod council;
+mod counters;
 mod data;
 mod events;
 mod exposition;

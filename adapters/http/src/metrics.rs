@@ -18,7 +18,7 @@ use quorate_host::wire::protocol::Status;
 use quorate_tokio::__private::call;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 /// How long the node has to answer.
@@ -36,10 +36,12 @@ async fn look(gateway: &Gateway) -> Node {
         let probe = Arc::clone(&gateway.probe);
         status = call(move || probe.status()).await.or(status);
     }
-    let figures = match status {
+    let mut figures = match status {
         Ok(_) => figures(&gateway.asker, &gateway.node, gateway.group).await,
         Err(_) => BTreeMap::new(),
     };
+    let mut counters = gateway.health.counters.lock().unwrap_or_else(PoisonError::into_inner);
+    counters.follow(&mut figures, counted_in);
     Node { is_up: status.is_ok(), is_ready, status: status.ok(), figures }
 }
 
@@ -115,6 +117,15 @@ impl Collector for Node {
         }
         Ok(())
     }
+}
+
+/// The counter or the histogram that shows a figure. `None` also for a figure of a later version, which may be a gauge.
+fn counted_in(figure: &str) -> Option<&str> {
+    let is_counter = match FAMILIES.iter().find(|it| figure.starts_with(it.front)) {
+        Some(family) => matches!(family.kind, Kind::Counter),
+        None => !is_gauge(figure) && HELP.iter().any(|it| it.0 == figure),
+    };
+    histogram_of(figure).map(|it| it.0).or(is_counter.then_some(figure))
 }
 
 /// Whether a figure can fall.
@@ -502,6 +513,27 @@ mod tests {
         for line in include_str!("../tests/application.metrics").lines() {
             assert!(text.lines().any(|it| it == line), "{text}");
         }
+    }
+
+    #[test]
+    fn counters_and_histograms_never_fall_and_gauges_do() {
+        let names = [
+            "votes_resent",
+            "ignored_stale",
+            "sync_us_le_100",
+            "sync_us_count",
+            "leases",
+            "clock_ahead_ms",
+        ];
+        let mut counters = crate::counters::Counters::default();
+        let mut show = |said: [u64; 6]| {
+            let mut figures = names.map(str::to_owned).into_iter().zip(said).collect();
+            counters.follow(&mut figures, counted_in);
+            names.map(|it| figures[it])
+        };
+        assert_eq!(show([8, 5, 1, 9, 7, 7]), [8, 5, 1, 9, 7, 7]);
+        assert_eq!(show([0, 4, 3, 3, 2, 2]), [8, 5, 1, 9, 2, 2]);
+        assert_eq!(show([2, 5, 4, 6, 1, 1]), [10, 6, 2, 12, 1, 1]);
     }
 
     #[test]

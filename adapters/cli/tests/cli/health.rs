@@ -159,3 +159,27 @@ fn a_check_of_a_port_causes_no_warning() {
     let log = group.log(1);
     assert!(!log.contains("reset") && !log.contains("dropped"), "{log}");
 }
+
+#[test]
+fn no_counter_falls_when_the_members_of_a_hybrid_group_change() {
+    let mut group = crate::groups::launch(Kind::Hybrid, 5).start();
+    let http = with_http(&mut group, 1, "");
+    let counters = || {
+        let text = quorate_kit::await_some("the counters", || {
+            get(http, "/metrics").filter(|it| it.text.contains("signatures_made_total"))
+        });
+        let lines = text.text.lines().filter(|it| it.contains("_total") || it.contains("_bucket"));
+        let values = lines.filter_map(|it| it.rsplit_once(' '));
+        let values =
+            values.filter_map(|(name, it)| Some((name.to_owned(), it.parse::<u64>().ok()?)));
+        std::collections::BTreeMap::from_iter(values)
+    };
+    (0..5).for_each(|_| drop(group.decide("lease list").done()));
+    let before = counters();
+    assert_eq!(group.operate("node remove 5").code, Some(0));
+    group.await_line(1, "the members of the group have changed");
+    group.decide("lease list").done();
+    for (name, value) in counters() {
+        assert!(before.get(&name).is_none_or(|it| *it <= value), "{name} has fallen to {value}");
+    }
+}
