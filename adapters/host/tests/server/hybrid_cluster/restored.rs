@@ -1,11 +1,13 @@
 //! What is left of the time before a restore or a lockout: former replicas, former keys, and the time of the backup.
 
-use super::annex::{backup, fails_with, nodes_with, restore_first, set_client};
+use super::annex::{backup, fails_with, nodes_with, restore_first, set_client, token};
 use super::batches::increment;
 use super::life::node;
 use super::{start_lying, with_groups, with_rules_6};
 use crate::clock_steps::TWO_HOURS;
-use quorate::id::GroupId;
+use quorate::client::broadcast;
+use quorate::group::{Decree, Listing};
+use quorate::id::{ClientId, GroupId};
 use quorate::time::Span;
 use quorate_host::__private::among_liars::Source;
 use quorate_host::client::group::SignedRequest;
@@ -18,7 +20,7 @@ use quorate_host::wire::frame::Kind;
 use quorate_host::wire::inbox::Inbox;
 use quorate_kit::simulated::hybrid_cluster::{Command, WITHIN, acquire, group};
 use quorate_kit::simulated::programs::Both;
-use quorate_kit::simulated::{ANN, BOB, Line, Wires, World};
+use quorate_kit::simulated::{ANN, BOB, Line, OPERATOR, Wires, World, holder};
 
 fn save(world: &mut World) -> Backup {
     backup(world, nodes_with(world, 1)[0], 1)
@@ -114,6 +116,27 @@ fn k10_a_liar_cannot_use_a_former_key_in_a_group_that_has_missed_the_lockout() {
         start_lying(&mut world, id, liar.take());
     }
     world.pass(4_000);
+    assert!(world.acquires(ANN, 1));
+}
+
+#[test]
+fn a_key_that_was_replaced_in_one_group_stays_out_of_it_after_a_restore() {
+    let mut world = with_groups(7, 4, 2);
+    world.pass(3_000);
+    set_client(&mut world, BOB, Some(BOB)).unwrap();
+    let key = *quorate_kit::keys(99).public().bytes();
+    let listing =
+        Listing::<Command>::new(ClientId::new(BOB.into()), Some(key), Some(holder(BOB)), None);
+    let asked = council::Asked::<_, ()>::Command(Decree::List(listing)).to_bytes().unwrap();
+    let mut operator = world.signing_client(OPERATOR, 1);
+    let ticket = operator.ask(world.now(), group(1), (broadcast::Kind::Command, asked), WITHIN);
+    operator.finish(&mut Line(&mut world, &mut Wires::default()), ticket).unwrap();
+    world.pass(1_000);
+    assert_eq!(token(&mut world, BOB, 1), None);
+    let saved = save(&mut world);
+    let down = lose(&mut world, 2);
+    restore(&mut world, &saved, &down);
+    assert_eq!(token(&mut world, BOB, 1), None);
     assert!(world.acquires(ANN, 1));
 }
 
