@@ -290,12 +290,16 @@ impl MemberChange {
                 }
             }
             Newcomer::Silent if expects => {}
-            _ if pending.is_some() => {
-                self.has_quorum(known, members, None);
+            // Below rules 8 a node that does not run counts at once, so the others must be a quorum.
+            Newcomer::Silent
+                if pending.is_none() && self.has_quorum(known, members, Some(&new)) =>
+            {
+                return self.send(known, decree);
+            }
+            _ => {
+                self.has_quorum(known, members, pending.is_none().then_some(&new));
                 return self.ask_newcomer();
             }
-            _ if !self.has_quorum(known, members, Some(&new)) => return self.ask_newcomer(),
-            _ => return self.send(known, decree),
         }
         if self.has_quorum(known, members, None) {
             self.send(known, decree)
@@ -410,8 +414,8 @@ impl MemberChange {
         !said.contains(&false) && said.len() > quorum::liars(present.len())
     }
 
-    /// Checks that the node which waits is the new one. Returns what to do first, if it would not believe that it was added, and the group
-    /// would need it or never admit it.
+    /// Checks that the node which waits is the new one. Returns what to do first, if it would not believe that it was added, or would
+    /// count at once and not hear of it.
     fn check_newcomer(
         &mut self,
         known: &KnownMembers,
@@ -435,13 +439,19 @@ impl MemberChange {
                 new.addresses()[1]
             ));
         }
-        let (running, silent) = staying(known, next);
+        let (running, _) = staying(known, next);
         let keys = Vec::from_iter(
             running.iter().filter_map(|it| key_at(known.config(), Slot::new(it.slot))),
         );
-        let is_needed = silent.len() == quorum::liars(next.len());
-        if !(is_needed || expects) || said.believes(known.generation(), &keys) {
-            return Ok(None);
+        if said.believes(known.generation(), &keys) {
+            if expects || self.is_forced || !said.is_cut_off() {
+                return Ok(None);
+            }
+            self.lack = Some(format!(
+                "node {node} runs, but no member has answered it, so it would not learn that it was added; check its --join, the \
+                 addresses in its configuration, its certificate and its network"
+            ));
+            return self.ask_newcomer().map(Some);
         }
         let why = format!(
             "node {node} trusts too few of the members that run, so it would not believe that it was added; give its configuration the \

@@ -1,7 +1,8 @@
 //! What the operator and other clients believe of the members, and which changes they refuse to send.
 
 use super::{
-    State, add, adding, ask, change, config, founded, generation, ids, join, remove, request, round,
+    State, add, adding, ask, change, config, founded, generation, ids, join, remove, request,
+    round, start,
 };
 use quorate::id::NodeId;
 use quorate_host::client::members::{KnownMembers, MemberChange, NewMember};
@@ -62,4 +63,28 @@ fn no_member_is_removed_that_the_others_need_for_their_quorum() {
     assert!(said.contains("127.0.0.1:7006"), "{said}");
     remove(&mut world, 7).unwrap();
     assert_eq!(add(&mut world, 1), 1);
+}
+
+#[test]
+fn beside_a_dead_member_no_node_counts_at_once_that_reaches_no_member() {
+    let mut world = founded();
+    world.kill(4);
+    world.cut(5, 1..=4);
+    start(&mut world, 5);
+    let said = change(&mut world, adding(5)).unwrap_err();
+    assert!(said.contains("no member has answered it"), "{said}");
+    assert_eq!(add(&mut world, 1), 1);
+    world.cuts.clear();
+    change(&mut world, adding(5)).unwrap();
+    assert_eq!(add(&mut world, 1), 2);
+}
+
+#[test]
+fn no_running_node_counts_at_once_that_reaches_no_member_although_the_others_are_a_quorum() {
+    let mut world = founded();
+    world.cut(5, 1..=4);
+    start(&mut world, 5);
+    let said = change(&mut world, adding(5)).unwrap_err();
+    assert!(said.contains("no member has answered it"), "{said}");
+    assert_eq!(ids(&mut world).len(), 4);
 }

@@ -5,14 +5,20 @@ use super::{
 };
 use quorate::group::OPERATOR;
 use quorate::id::NodeId;
-use quorate_host::__private::{pending, replacing};
+use quorate_host::__private::{pending, replacing, using_files};
 use quorate_host::client::members::{KnownMembers, MemberChange, Step};
+use quorate_host::config::hybrid::Config;
 use quorate_kit::simulated::World;
 use std::time::Duration;
 
 /// Works on a change for at most 15 s. Returns whether it is complete, and the pending nodes.
-fn operate(world: &mut World, mut change: MemberChange) -> (bool, Vec<u64>) {
-    let mut known = KnownMembers::new(config(1));
+fn operate(world: &mut World, change: MemberChange) -> (bool, Vec<u64>) {
+    operate_with(world, config(1), change)
+}
+
+/// The same with this file.
+fn operate_with(world: &mut World, file: Config, mut change: MemberChange) -> (bool, Vec<u64>) {
+    let mut known = KnownMembers::new(file);
     let mut is_done = false;
     for _ in 0..60 {
         while let Some((address, number)) = known.question() {
@@ -79,4 +85,22 @@ fn a_removal_waits_for_a_pending_node_that_has_just_been_started() {
     start(&mut world, 5);
     assert_eq!(operate(&mut world, MemberChange::remove(NodeId::new(2))), (true, vec![]));
     assert_eq!(ids(&mut world), [(1, 0), (3, 2), (4, 3), (5, 4)]);
+}
+
+#[test]
+fn a_successor_in_all_files_does_not_count_before_it_reaches_a_member() {
+    let mut world = founded();
+    for id in 1..=3 {
+        world.kill(id);
+        world.start_with(id, listing(id, &with_wrong_keys(5, 0..=0)));
+        world.pass(3_000);
+    }
+    world.kill(4);
+    world.cut(5, 1..=4);
+    start(&mut world, 5);
+    let successor = || using_files(replacing(adding(5), Some(NodeId::new(4))));
+    assert_eq!(operate_with(&mut world, config(5), successor()), (false, vec![]));
+    assert_eq!(ids(&mut world).last(), Some(&(4, 3)));
+    world.cuts.clear();
+    assert_eq!(operate_with(&mut world, config(5), successor()), (true, vec![]));
 }
