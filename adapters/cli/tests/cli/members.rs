@@ -1,7 +1,7 @@
 //! `serve --join`, `leave` and `replace` with real processes: nodes join, the leader leaves, a node loses its
 //! disk.
 
-use crate::groups::{on_each_runtime, raft};
+use crate::groups::{cluster, on_each_runtime, raft};
 use crate::timely::{timely, until_timely};
 use quorate_kit::processes::{Group, NodeFile, Ran, patiently};
 use quorate_kit::{Runtime, await_some};
@@ -167,4 +167,31 @@ fn a_node_is_not_reported_as_added_on_the_word_of_members_that_have_missed_its_r
         group.await_line(id, "listens on");
     }
     group.run_on(4, "node add 5 --timeout 3s").failed(3);
+}
+
+#[test]
+fn a_removal_can_be_repeated_also_with_a_leader_that_has_never_met_the_node() {
+    let mut group = raft(2).start();
+    await_voters(&group, &[1, 2]);
+    group.ask("leave 2").done();
+    await_some("a free slot", || (members(&group).len() == 1).then_some(()));
+    group.restart(1);
+    assert_eq!(group.ask("leave 2").done(), "node 2 has left group 1\n");
+    let new = group.join();
+    for _ in 0..2 {
+        group.ask(&format!("node replace 1 {new} --config node{new}.toml")).done();
+    }
+    group.ask("leave 2").done();
+    assert!(group.ask("leave 9").failed(1).contains("the node is no member"));
+}
+
+#[test]
+fn a_removal_from_a_cluster_can_be_repeated() {
+    let group = cluster(3, Runtime::Threads);
+    group.ask("group replicas 2").done();
+    for _ in 0..2 {
+        let out = group.ask("node remove 3 --config node1.toml").done();
+        assert_eq!(out, "node 3 has left the cluster\n");
+    }
+    assert!(group.ask("node remove 9 --config node1.toml").failed(1).contains("no node 9"));
 }

@@ -163,6 +163,10 @@ impl Directory {
         self.master.as_ref().map(|it| &it.map)
     }
 
+    pub(super) fn has_left(&self, node: NodeId) -> bool {
+        self.master.as_ref().is_some_and(|it| it.has_left(node))
+    }
+
     /// Whether its log may have a change that refounds a group.
     pub(super) const fn refounds(&self) -> bool {
         self.rules.number() >= refounding::RULES

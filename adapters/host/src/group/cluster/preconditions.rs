@@ -61,6 +61,7 @@ impl<S: Service> Driver<S> {
         }
         let Some(nodes) = self.view.membership() else { return ReplyBody::Busy(NO_MAP.to_owned()) };
         match nodes.nodes.get(&node) {
+            None if self.directory().is_some_and(|it| it.has_left(node)) => ReplyBody::Left,
             None => ReplyBody::Rejected(no_node(node)),
             Some(it) if it.leaves => ReplyBody::Leaving,
             // A client of version 0.1.2 that was told that the node leaves takes any later refusal for the end. So two such requests must not overlap.

@@ -66,6 +66,11 @@ impl Waiting {
         listed.is_none_or(|it| it.1 != port || !is_meant(it.0)).then_some(own)
     }
 
+    /// Whether the node says that no member has answered it. An older program does not say.
+    pub(crate) const fn is_cut_off(&self) -> bool {
+        self.council.is_some() && !self.has_reached
+    }
+
     /// Whether the members with these keys may admit the node to this seat. It must reach them, and believe whichever quorum signs.
     pub(crate) fn can_join(&self, seat: &Seat, generation: u32, members: &[PublicKey]) -> bool {
         let may_not_sign = members.len().saturating_sub(quorum::byzantine(members.len()));

@@ -153,6 +153,8 @@ impl Book {
     pub fn follow<S: StateMachine>(&mut self, replica: &Replica<S>, log_has_changed: bool) -> bool {
         let is_new = self.members.follow(replica, log_has_changed, written, |roster, page| {
             self.in_roster = roster.members().map(|(_, it)| (it.life.node, it.address)).collect();
+            let leaving = roster.members().filter(|it| it.1.leaves);
+            self.names.note_dismissed(leaving.map(|it| it.1.life.node));
             for (_, entry) in page.members.iter_mut() {
                 let name = self.names.of(entry.node, entry.incarnation);
                 if let Some(given) = self.given.get(&entry.node).or(name) {

@@ -142,6 +142,11 @@ impl Master {
         });
     }
 
+    /// Whether a node has left, and has not joined again.
+    pub(crate) fn has_left(&self, node: NodeId) -> bool {
+        !self.map.membership.nodes.contains_key(&node) && self.former.iter().any(|it| it.0 == node)
+    }
+
     /// The node has lost its data. Returns `false` if it has no higher slot left.
     pub(crate) fn replace(&mut self, node: NodeId) -> bool {
         if self.map.membership.nodes.get(&node).is_some_and(|it| it.slot.number() >= u8::MAX - 1) {

@@ -140,10 +140,11 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
             && members.any(|entry| entry.node == node)
     }
 
-    /// Whether a node that was asked to leave has left. `None` if it was not asked to, or is not in the
-    /// roster.
+    /// Whether a node that was asked to leave has left. `None` if it is not known to have been asked.
     pub(super) fn departure(&self, id: MemberId) -> Option<Body<S>> {
-        let (slot, member) = self.core.replica().roster().find(id)?;
+        let Some((slot, member)) = self.core.replica().roster().find(id) else {
+            return self.book.names.was_dismissed(id.node).then_some(ReplyBody::Left);
+        };
         let (_, belong) = address_book::belonging(self.core.replica());
         let body = if belong.contains(slot) { ReplyBody::Leaving } else { ReplyBody::Left };
         member.leaves.then_some(body)
