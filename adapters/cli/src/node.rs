@@ -2,11 +2,11 @@
 
 use crate::arguments::{Group, address, duration, identity, number};
 use crate::cluster::{Changing, ClusterCommand, Signed};
-use crate::output::{Waiting, show};
+use crate::output::{Waiting, show, tell};
 use crate::verdict::{Failure, Verdict};
 use crate::{cluster, council, groups, join, members};
 use clap::{Args, Subcommand};
-use quorate::id::GroupId;
+use quorate::id::{GroupId, Members};
 use quorate_host::config::{self, Config, hybrid};
 use quorate_host::tls::Identity;
 use quorate_host::wire::protocol::Member;
@@ -164,49 +164,95 @@ impl Options {
             }
             Some(node) => self
                 .refuse(&format!("run this on the machine of node {node}, with that node's file")),
-            None => {
-                new.map_or(Ok(()), |it| await_member(it, &group))?;
-                old.map_or(Ok(()), |it| members::leave(it, &group))
-            }
+            None => exchange(old, new, &group),
         }
     }
 }
 
-/// The members as their leader lists them. Any other node may have missed a change.
-fn of_leader(
-    asker: &Asker,
-    (said, group): (&[Member], GroupId),
-    timeout: Duration,
-) -> Option<Vec<Member>> {
-    let leader = said.iter().find(|it| it.role == "leader")?;
-    let members =
-        asker.members(std::slice::from_ref(&leader.address), group, timeout.min(ONE)).ok()?;
-    members.iter().any(|it| it.node == leader.node && it.role == "leader").then_some(members)
+/// Waits for a new node, and removes an old one. That leaves last, so that the group tolerates no less meanwhile.
+fn exchange(old: Option<u64>, new: Option<u64>, group: &Group) -> Verdict {
+    let Some(new) = new else { return old.map_or(Ok(()), |it| members::leave(it, group)) };
+    let Some(old) = old else { return await_member(new, Wanted::Runs, group) };
+    // A spare takes the place of the old node, or else all vote, and 31 voters tolerate as many failures as 32.
+    if has_no_room(new, group)? {
+        tell(&format!(
+            "there are {} nodes, which is the most, so node {old} leaves first; then start node {new} again",
+            Members::MOST
+        ));
+        members::leave(old, group)?;
+        return await_member(new, Wanted::Runs, group);
+    }
+    // A cluster removes no node before others have its replicas.
+    await_member(new, if group.number == 0 { Wanted::Runs } else { Wanted::HasLog }, group)?;
+    members::leave(old, group)
+}
+
+/// Whether other nodes than this one have all slots, and stay.
+fn has_no_room(node: u64, group: &Group) -> Result<bool, Failure> {
+    let members = of_leader(group)?;
+    Ok(members.iter().filter(|it| it.node != node && !it.leaves).count() >= Members::MOST)
+}
+
+/// The members as their leader lists them, or none. Any other node may have missed a change.
+fn of_leader(group: &Group) -> Result<Vec<Member>, Failure> {
+    let asker = group.asker();
+    let number = GroupId::new(group.number);
+    let said = asker.members(&group.nodes, number, group.timeout)?;
+    let confirmed = leader_in(&said).and_then(|leader| {
+        let address = std::slice::from_ref(&leader.address);
+        let members = asker.members(address, number, group.timeout.min(ONE)).ok()?;
+        (leader_in(&members)?.node == leader.node).then_some(members)
+    });
+    Ok(confirmed.unwrap_or_default())
+}
+
+fn leader_in(members: &[Member]) -> Option<&Member> {
+    members.iter().find(|it| it.role == "leader")
+}
+
+/// What a new member must show.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Wanted {
+    Runs,
+    /// It has what the leader had committed when it was first seen. A leader removes a voter without waiting for a node that it does not reach.
+    HasLog,
 }
 
 /// A node that tolerates only crashes asks for its admission by itself.
-fn await_member(node: u64, group: &Group) -> Verdict {
-    let (began, waiting) =
-        (Instant::now(), Waiting::show(&format!("waiting for node {node} to join")));
-    let (asker, number) = (group.asker(), GroupId::new(group.number));
+fn await_member(node: u64, wanted: Wanted, group: &Group) -> Verdict {
+    let began = Instant::now();
+    let waiting = Waiting::show(&format!("waiting for node {node} to join"));
+    let asker = group.asker();
+    let status_of = |it: &Member| {
+        let status = asker.status(&it.address, GroupId::new(group.number), group.timeout);
+        status.ok().filter(|said| said.node == it.node)
+    };
+    let mut committed = None;
     while began.elapsed() < group.timeout {
-        let said = asker.members(&group.nodes, number, group.timeout)?;
-        let members = of_leader(&asker, (&said, number), group.timeout).unwrap_or_default();
+        let members = of_leader(group)?;
         // A node of a cluster may have no replica of the directory.
         let mut found = members
             .iter()
             .filter(|it| it.node == node && !it.leaves && (it.role != "none" || group.number == 0));
-        let runs = |it: &Member| {
-            asker.status(&it.address, number, group.timeout).is_ok_and(|it| it.node == node)
-        };
-        if found.any(runs) {
-            drop(waiting);
-            return show(&format!("node {node} is added"));
+        if let Some(status) = found.find_map(status_of) {
+            if wanted == Wanted::HasLog && committed.is_none() {
+                committed = leader_in(&members).and_then(status_of).map(|it| it.commit);
+            }
+            if wanted == Wanted::Runs || committed.is_some_and(|it| status.durable >= it) {
+                drop(waiting);
+                return show(&format!("node {node} is added"));
+            }
         }
         std::thread::sleep(PAUSE);
     }
-    Err(Failure::NoAnswer(format!(
-        "node {node} has not joined within {:?}, or no leader confirms that; start it with `quorate serve --join`, and read its log",
-        group.timeout
-    )))
+    let within = group.timeout;
+    Err(Failure::NoAnswer(match committed {
+        Some(_) => format!(
+            "node {node} has joined, but has not received the log within {within:?}, so no node was removed; check that the leader \
+             reaches it at the address in `quorate members`, and run the command again"
+        ),
+        None => format!(
+            "node {node} has not joined within {within:?}, or no leader confirms that; start it with `quorate serve --join`, and read its log"
+        ),
+    }))
 }

@@ -1,12 +1,14 @@
 //! `serve --join`, `leave` and `replace` with real processes: nodes join, the leader leaves, a node loses its
 //! disk.
 
-use crate::groups::{cluster, on_each_runtime, raft};
+use crate::groups::{cluster, hello, on_each_runtime, raft};
 use crate::timely::{timely, until_timely};
 use quorate_kit::processes::{Group, NodeFile, Ran, patiently};
 use quorate_kit::{Runtime, await_some};
 use serde_json::Value;
-use std::fs;
+use std::io::{Read as _, Write as _};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::{fs, io, thread};
 
 on_each_runtime!(
     a_lease_survives_joins_a_leaving_leader_and_a_lost_disk,
@@ -194,4 +196,92 @@ fn a_removal_from_a_cluster_can_be_repeated() {
         assert_eq!(out, "node 3 has left the cluster\n");
     }
     assert!(group.ask("node remove 9 --config node1.toml").failed(1).contains("no node 9"));
+}
+
+/// Passes on the connections of clients, and closes those of members, as a firewall between the nodes would. Returns its address.
+fn only_for_clients(node: String) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let pass_on = |mut client: TcpStream, node: String| {
+        let hello = hello(crate::groups::GROUP);
+        let mut first = vec![0; hello.len()];
+        client.read_exact(&mut first)?;
+        if first != hello {
+            return Ok(());
+        }
+        let mut server = TcpStream::connect(node)?;
+        server.write_all(&first)?;
+        let mut from = client.try_clone()?;
+        let mut to = server.try_clone()?;
+        thread::spawn(move || {
+            io::copy(&mut from, &mut to).and_then(|_| to.shutdown(Shutdown::Both))
+        });
+        io::copy(&mut server, &mut client).map(drop)
+    };
+    thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            let node = node.clone();
+            thread::spawn(move || pass_on(client, node));
+        }
+    });
+    address
+}
+
+#[test]
+fn no_voter_is_replaced_by_a_node_that_the_leader_does_not_reach() {
+    let mut group = raft(3).start();
+    await_voters(&group, &[1, 2, 3]);
+    let new = group.add();
+    group.write_file(new, &[]);
+    group.set(new, "node", "advertise", only_for_clients(group.address(new)));
+    group.start_joining(new, &[1]);
+    group.ask_at(&[1], &format!("node add {new} --config node1.toml")).done();
+    let replaced =
+        group.ask_at(&[1], &format!("node replace 3 {new} --config node1.toml --timeout 5s"));
+    assert!(replaced.failed(3).contains("has not received the log"));
+    assert!(members(&group).iter().all(|it| it["leaves"] == false));
+}
+
+#[test]
+fn a_node_of_a_full_group_is_replaced() {
+    let mut group = raft(32).set("election_timeout_ms", 3_000).start();
+    await_some("all founders", || {
+        (members(&group).iter().filter(|it| it["life"].is_u64()).count() == 32).then_some(())
+    });
+    group.await_line(1, "the group has rules 8");
+    group.kill(7);
+    let new = group.add();
+    group.write_file(new, &[]);
+    let replace = format!("node replace 7 {new} --config node1.toml");
+    let mut command = group.files.start(&format!("{replace} --timeout 2m"), "replace");
+    await_some("a free slot", || (members(&group).len() == 31).then_some(()));
+    group.start_joining(new, &[1]);
+    assert_eq!(command.await_end(), Some(0));
+}
+
+/// The founder 3 loses its disk, and a new node takes its address. Then the group needs that node.
+fn replace_in_place(mut group: Group) {
+    group.ask("lease acquire db --holder ann --for 1h").done();
+    group.lose_disk(3);
+    let new = group.add();
+    group.write_file(new, &[]);
+    group.set(new, "node", "listen", group.address(3));
+    group.start_joining(new, &[1]);
+    group.ask_at(&[1, 2, 3], &format!("node replace 3 {new} --config node1.toml")).done();
+    await_some("the successor to vote", || {
+        are_voters(&group.ask_at(&[1], "members --json").rows(), &[1, 2, new]).then_some(())
+    });
+    group.restart(new);
+    group.kill(2);
+    group.ask_at(&[1, 2, 3], "lease acquire door --holder ann --for 1h").done();
+}
+
+#[test]
+fn a_successor_may_have_the_address_of_a_dead_node() {
+    replace_in_place(raft(3).start());
+}
+
+#[test]
+fn a_successor_in_a_cluster_may_have_the_address_of_a_dead_node() {
+    replace_in_place(cluster(3, Runtime::Threads));
 }
