@@ -285,3 +285,28 @@ fn a_successor_may_have_the_address_of_a_dead_node() {
 fn a_successor_in_a_cluster_may_have_the_address_of_a_dead_node() {
     replace_in_place(cluster(3, Runtime::Threads));
 }
+
+/// The founder 1 is down while the other founders are replaced. It follows the new members, and so does a client that knows only that node.
+fn return_after_replacements(mut group: Group) {
+    group.ask("lease acquire db --holder ann --for 1h").done();
+    group.kill(1);
+    for old in [2, 3] {
+        let new = group.join();
+        group.ask(&format!("node replace {old} {new} --config node1.toml")).done();
+    }
+    group.kill(2);
+    group.kill(3);
+    group.ask_at(&[1, 2, 3], "lease list --timeout 2s").failed(3);
+    group.start(1);
+    assert!(group.ask_at(&[2, 3, 1], "lease list").done().contains("ann"));
+}
+
+#[test]
+fn a_member_and_a_client_find_a_group_whose_other_founders_were_replaced() {
+    return_after_replacements(raft(3).start());
+}
+
+#[test]
+fn a_node_and_a_client_find_a_cluster_whose_other_founders_were_replaced() {
+    return_after_replacements(cluster(3, Runtime::Threads));
+}

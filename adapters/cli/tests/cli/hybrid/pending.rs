@@ -147,3 +147,42 @@ fn mistakes_with_pending_nodes_are_refused_and_a_removal_can_be_repeated() {
     let added = group.operate("node add 14 --config mistyped.toml");
     assert!(added.err.contains("is a member with another key"), "{added:?}");
 }
+
+/// A client asks a pending node first, and has that node's file. Then a later node takes the slot that this file gives the pending one.
+fn follow_beside_a_pending_node(mut group: Group, options: &str) {
+    let first = group.ids()[0];
+    let founders = group.ids();
+    let (pending, _) = prepared(&mut group);
+    mistype(&group, pending);
+    let added = group.operate(&format!("node add {pending} --config mistyped.toml --timeout 15s"));
+    assert!(added.out.contains("pending") || added.err.contains("pending"), "{added:?}");
+    group.start_joining(pending, &[first]);
+    group.await_line(pending, " waits to be");
+    let is_served = |group: &Group| {
+        group.ask_at(&[pending, first], &format!("lease list {options}")).done();
+        group.ask_at(&[pending, first], &format!("members {options}")).done();
+        group.decide(&format!("lease list --council node{pending}.toml {options}")).done();
+    };
+    is_served(&group);
+
+    let new = group.add();
+    group.write_file(new, &[founders.as_slice(), &[new]].concat());
+    group.start_joining(new, &[pending, first]);
+    let old = founders[3];
+    let replaced = group.operate(&format!("node replace {old} {new} --config node{new}.toml"));
+    assert_eq!(replaced.code, Some(0), "{replaced:?}");
+    group.kill(old);
+    is_served(&group);
+}
+
+#[test]
+fn a_client_that_knows_a_pending_node_follows_a_replacement() {
+    follow_beside_a_pending_node(raised(hybrid(4)), "");
+}
+
+#[test]
+fn a_client_that_knows_a_pending_node_follows_a_replacement_in_a_cluster() {
+    let group = raised(launch(Kind::HybridCluster, 4));
+    assert_eq!(group.operate("group create 1").code, Some(0));
+    follow_beside_a_pending_node(group, "--group 1");
+}
