@@ -13,6 +13,11 @@ const KIND: Kind = Raft;
 /// A node that ends closes connections without an answer, as an older program does.
 #[test]
 fn a_restored_node_gives_way_at_once_to_a_rival_that_has_closed_its_connections() {
+    // The rival returns at each point between two old hellos.
+    (60..66).for_each(gives_way_after);
+}
+
+fn gives_way_after(rounds: u8) {
     let (mut world, [earlier, later]) = restored();
     world.start_on(2, later);
     world.pass(3_000);
@@ -21,11 +26,12 @@ fn a_restored_node_gives_way_at_once_to_a_rival_that_has_closed_its_connections(
 
     world.elsewhere = Elsewhere::Answers;
     world.start_on(1, earlier);
-    for _ in 0..60 {
+    for _ in 0..rounds {
         world.pass(50);
         world.dialed.clear();
     }
     assert!(world.grants(1, 8, 3), "the two have not reached each other");
+    world.dialed.clear();
     world.start_on(2, later);
     world.pass(3_000);
     assert!(world[1].failure().contains("was restored or recovered, but node 2"));
