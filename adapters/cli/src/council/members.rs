@@ -13,6 +13,7 @@ use quorate_host::group::hybrid::{Present, present_council};
 use quorate_host::wire::diagnostics;
 use quorate_std::ask::Asker;
 use quorate_std::council::client::Client;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -52,7 +53,8 @@ struct Said {
 /// Asks each node once who the members are. Fetches their proof only if the file does not have them at their slots.
 pub(super) fn ask_all(config: &Config, asker: &Asker) -> Result<Config, Failure> {
     let group = GroupId::new(config.node.group.id);
-    let members = &config.node.members;
+    // A successor may have the address of its predecessor, and its answer counts once.
+    let addresses = BTreeSet::from_iter(config.node.members.iter().map(|it| it.address.clone()));
     let (own, file) = (asker.clone(), config.clone());
     let ask = move |address: String| {
         let answer = own.answer(&address, group, ONE, diagnostics::GENERATION).ok()??;
@@ -60,13 +62,13 @@ pub(super) fn ask_all(config: &Config, asker: &Asker) -> Result<Config, Failure>
         Some(Said { address, present, suits: suits(&answer, &file) })
     };
     // Then the other nodes are too few to be believed.
-    let most = members.len().saturating_sub(quorum::liars(config.council.members.len()));
+    let most = addresses.len().saturating_sub(quorum::liars(config.council.members.len()));
     let do_most_agree = |answers: &[Said]| {
         let said = |it: &Said| (it.present.generation, it.present.members);
         let alike = |one| answers.iter().filter(|other| said(other) == said(one)).count();
         answers.last().is_some_and(|last| alike(last) >= most)
     };
-    let answers = until_enough(members.iter().map(|it| it.address.clone()), ask, do_most_agree);
+    let answers = until_enough(addresses, ask, do_most_agree);
     let misfits = answers.iter().filter(|it| it.present.generation == 0 && !it.suits).count();
     if misfits > quorum::liars(config.council.members.len()) {
         return Err(Failure::Usage(LACKS_FOUNDER.to_owned()));

@@ -85,14 +85,29 @@ fn a_node_whose_file_has_another_key_for_it_does_not_wait() {
     assert!(await_failure(&mut group, new).contains("the key in this node's folder"));
 }
 
+fn take_addresses(group: &Group, new: u8, old: u8) {
+    let text = group.file(new).to_string().replace(&group.address(new), &group.address(old));
+    let text = text.replace(&group.council_address(new), &group.council_address(old));
+    group.files.write(&format!("node{new}.toml"), &text);
+}
+
+#[test]
+fn the_answer_of_a_successor_at_the_old_address_counts_once() {
+    let mut group = hybrid(4).write();
+    let (new, _) = prepared(&mut group);
+    take_addresses(&group, new, 14);
+    group.start(new);
+    group.await_line(new, " listens on ");
+    let asked = group.decide(&format!("lease list --council node{new}.toml --timeout 3s"));
+    assert!(asked.failed(3).contains("have answered who the members are"));
+}
+
 /// The last of four nodes loses its disk, and a new one takes its addresses. Then the group needs that one.
 fn replace_in_place(mut group: Group, options: &str) {
     let [first, second, _, old] = group.ids()[..] else { panic!("four nodes") };
     let (new, file) = prepared(&mut group);
     group.lose_disk(old);
-    let text = group.file(new).to_string().replace(&group.address(new), &group.address(old));
-    let text = text.replace(&group.council_address(new), &group.council_address(old));
-    group.files.write(&format!("node{new}.toml"), &text);
+    take_addresses(&group, new, old);
     group.start_joining(new, &[first]);
     let replaced = group.operate(&format!("node replace {old} {new} {file}"));
     assert_eq!(replaced.code, Some(0), "{replaced:?}");

@@ -5,7 +5,7 @@ use crate::config::hybrid::Config;
 use crate::group::hybrid::waiting::Pending;
 use crate::group::hybrid::{Present, Search, council_of};
 use crate::service::Service;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::wire::diagnostics::GENERATION;
 use crate::wire::generation::generation_of;
 use crate::wire::protocol::Member;
@@ -216,8 +216,10 @@ impl KnownMembers {
         (lists.len() > liars).then_some(all)
     }
 
+    /// A successor may have the address of its predecessor, and its answer counts once.
     fn confirmations(&self) -> usize {
-        self.members(None).iter().filter(|it| self.has_confirmed(it)).count()
+        let confirming = self.members(None).into_iter().filter(|it| self.has_confirmed(it));
+        SortedSet::from_iter(confirming.map(|it| it.address)).len()
     }
 
     /// Whether a correct member has said in the last round that these are the members.
