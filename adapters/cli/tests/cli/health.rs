@@ -126,3 +126,60 @@ fn a_node_whose_folder_is_deleted_acknowledges_nothing_although_nobody_checks_it
     let line = crate::groups::await_failure(&mut group, 1);
     assert!(line.contains("the data folder was deleted"), "{line}");
 }
+
+#[test]
+fn a_node_whose_files_are_deleted_acknowledges_nothing_although_their_folders_stay() {
+    let mut group = raft(1).start();
+    group.ask("lease acquire db --holder ann --for 1h").done();
+    for file in fs::read_dir(group.folder(1).join("log")).unwrap() {
+        // The node may just have renamed it.
+        let _ = fs::remove_file(file.unwrap().path());
+    }
+    assert_ne!(group.ask("lease acquire door --holder ann --for 1h --timeout 3s").code, Some(0));
+    let line = crate::groups::await_failure(&mut group, 1);
+    assert!(line.contains("the data folder was deleted or emptied"), "{line}");
+}
+
+#[test]
+fn a_check_of_a_port_causes_no_warning() {
+    let mut group = crate::groups::launch(Kind::Hybrid, 4).secured().write();
+    let http = quorate_kit::free_addresses(1)[0].to_string();
+    group.start_with(1, &format!("--http {http}"));
+    group.await_line(1, "answers HTTPS");
+    group.await_line(1, " listens on ");
+    for address in [&group.address(1), &group.council_address(1), &http] {
+        for linger in [None, Some(std::time::Duration::ZERO)] {
+            let check = TcpStream::connect(address).unwrap();
+            rustix::net::sockopt::set_socket_linger(&check, linger).unwrap();
+        }
+    }
+    // This is the first warning of its kind, and the next would come a second later.
+    assert_eq!(get(http.parse().unwrap(), "/livez"), None);
+    group.await_line(1, "a client of HTTPS was not served");
+    let log = group.log(1);
+    assert!(!log.contains("reset") && !log.contains("dropped"), "{log}");
+}
+
+#[test]
+fn no_counter_falls_when_the_members_of_a_hybrid_group_change() {
+    let mut group = crate::groups::launch(Kind::Hybrid, 5).start();
+    let http = with_http(&mut group, 1, "");
+    let counters = || {
+        let text = quorate_kit::await_some("the counters", || {
+            get(http, "/metrics").filter(|it| it.text.contains("signatures_made_total"))
+        });
+        let lines = text.text.lines().filter(|it| it.contains("_total") || it.contains("_bucket"));
+        let values = lines.filter_map(|it| it.rsplit_once(' '));
+        let values =
+            values.filter_map(|(name, it)| Some((name.to_owned(), it.parse::<u64>().ok()?)));
+        std::collections::BTreeMap::from_iter(values)
+    };
+    (0..5).for_each(|_| drop(group.decide("lease list").done()));
+    let before = counters();
+    assert_eq!(group.operate("node remove 5").code, Some(0));
+    group.await_line(1, "the members of the group have changed");
+    group.decide("lease list").done();
+    for (name, value) in counters() {
+        assert!(before.get(&name).is_none_or(|it| *it <= value), "{name} has fallen to {value}");
+    }
+}
