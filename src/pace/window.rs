@@ -150,7 +150,8 @@ impl Window {
             self.bytes = (self.bytes / 2).max(FITTING);
             self.threshold = self.bytes;
         }
-        self.is_congested = true;
+        // A link that loses without a queue is noisy, and fewer bytes would not help.
+        self.is_congested |= !self.is_clear;
         self.timed = u64::MAX;
     }
 }

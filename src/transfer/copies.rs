@@ -11,6 +11,8 @@ use crate::time::{Instant, Span};
 
 /// All sources together send about one part in so many of the state during a race.
 const RACE: usize = 16;
+/// With this, a review waits for four timeouts.
+const MOST_IDLENESS: u8 = 12;
 /// A chunk counts as lost when so many later ones have come.
 const OVERTAKING: u8 = 2;
 
@@ -88,6 +90,8 @@ pub struct Copies<const N: usize> {
     spent: Members,
     asked: Asked,
     reviewed_at: Instant,
+    /// The reviews that have found no gain count for four each, and the others count it down.
+    idleness: u8,
 }
 
 fn rate_of(bytes: usize, time: Span) -> u64 {
@@ -102,6 +106,7 @@ impl<const N: usize> Copies<N> {
             self.copies.clear();
             self.spent = Members::NONE;
             self.asked = Asked::Nobody;
+            self.idleness = 0;
         }
     }
 
@@ -127,13 +132,14 @@ impl<const N: usize> Copies<N> {
     /// wanted. An earlier call asks nobody again.
     pub fn review(&mut self, now: Instant, timeout: Span, sources: Members) -> Members {
         let time = now.since(self.reviewed_at);
-        if time < timeout && self.asked != Asked::Nobody {
+        if time < self.pause(timeout) && self.asked != Asked::Nobody {
             return Members::NONE;
         }
         let gain = |source| {
             self.copies.get(&source).map_or(0, |it| it.received().saturating_sub(it.at_review))
         };
         let still: Members = sources.iter().filter(|it| gain(*it) == 0).collect();
+        let is_idle = still == sources && self.asked != Asked::Nobody;
         let to_ask = match self.asked {
             Asked::One { source, rate } if rate_of(gain(source), time) > rate / 2 => Members::NONE,
             Asked::All { .. } if still != sources => still,
@@ -153,7 +159,17 @@ impl<const N: usize> Copies<N> {
         self.copies.iter_mut().for_each(|(_, it)| it.at_review = it.received());
         self.reviewed_at = now;
         self.sources = sources;
+        self.idleness = if is_idle {
+            self.idleness.saturating_add(4).min(MOST_IDLENESS)
+        } else {
+            self.idleness.saturating_sub(1)
+        };
         to_ask.minus(self.spent)
+    }
+
+    /// A source takes a repeated request for a loss. So the reviews become rarer while a round trip outlasts them.
+    fn pause(&self, timeout: Span) -> Span {
+        timeout.times(u64::from(self.idleness.div_ceil(4)).saturating_add(1))
     }
 
     fn begin_race(&mut self, now: Instant) {

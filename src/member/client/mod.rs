@@ -134,7 +134,7 @@ impl fmt::Display for Refusal {
             Self::Invalid => "the members cannot decode the command; give them and the client the same state machine",
             Self::TooNew => "the command needs a higher version than the group has; upgrade and start the members that `Member::upgrade_held_by` names",
             Self::StateTooLarge => "the state is larger than its limit; send commands that remove something from it, or give all members a higher limit with `Config::with_state_limit`",
-            Self::WouldStop => "after this change no quorum would run; start the members that are down, or remove those first; a new node must run with the key that you give",
+            Self::WouldStop => "after this change no quorum would run; start the members that are down, or remove those first; a new node must run with the key that you give, and with this release",
             Self::OtherConfig => "the members have another configuration; give the client theirs",
             Self::UnknownKey => "the members do not know this client's key; list it with `Config::with_client`",
             Self::Council(Answer::Full | Answer::Overtaken) => "other requests or changes are under way; ask again, and start or remove the nodes that stay in `Member::pending`",

@@ -194,7 +194,8 @@ impl<M: DepotMode> Run<M> {
 fn assert_catches_up<M: DepotMode>(case: Case) {
     let mut run = Run::<M>::new(case);
     let needed = Span::secs(case.bytes.into()).divided(case.rate);
-    let allowed = needed.times(2).plus(case.round_trip.times(30));
+    // A member that starts needs up to an election timeout to find the group, however little it lacks.
+    let allowed = needed.times(2).plus(case.round_trip.times(30)).max(Span::millis(150));
     let time = run.catch_up(allowed.times(10).max(Span::secs(10)));
     let percent = run.percent_sent();
     // A primary's turn ends after a minute in any case, and the late member follows the others then.
@@ -286,6 +287,19 @@ fn assert_ends<M: DepotMode>(case: Case) {
     let percent = run.percent_sent();
     println!("{} members, {case:?}: {percent} % of the bytes, {time:?}", M::FOUNDERS);
     assert!(time < longest);
+}
+
+#[test]
+fn a_state_arrives_although_a_round_trip_to_its_member_outlasts_the_timeout() {
+    fn assert_arrives<M: DepotMode>() {
+        let mut run = Run::<M>::new(Case { rate: GBIT, bytes: 1_000_000, ..cases()[0] });
+        run.group.hosts[run.late].link.latency = Span::millis(200);
+        run.case.round_trip = Span::millis(400);
+        let time = run.catch_up(Span::secs(60));
+        assert!(time < Span::secs(30), "{time:?}");
+    }
+    assert_arrives::<Raft<Depot>>();
+    assert_arrives::<Hybrid<Depot, TestKeys>>();
 }
 
 #[test]
