@@ -17,14 +17,17 @@ use super::point::{HashFunction, Point, digest_of};
 use super::{Checkpoint, Command, Group, Output};
 use crate::id::{EntryId, Index, Members, Slot, Term};
 use crate::machine::{Outbox, Refused};
+use crate::pace::Retry;
 use crate::quorum;
 use crate::raft::{Log, Raft};
 use crate::replica::Entry;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
 
-/// The longest turn, in election timeouts.
+/// The longest turn, in waits for an answer.
 const LONGEST_TURN: u64 = 256;
+/// The longest wait for entries, in election timeouts.
+const LONGEST_WAIT: u64 = 4;
 /// The shortest turn of a member that keeps it.
 const KEPT_TURN: u64 = 4;
 
@@ -116,11 +119,12 @@ impl Fetcher {
     }
 
     /// What the member is fetching. It begins now if it was not fetching.
-    fn fetching(&mut self, now: Now, log: &Log) -> &mut Fetching {
+    fn fetching(&mut self, now: Now, timeout: Span, log: &Log) -> &mut Fetching {
         self.fetching.get_or_insert_with(|| {
             let opening = log.runs().iter().rfind(|it| it.term.is_certified());
             let held = opening.map_or(log.start(), |it| EntryId::new(it.term, it.last));
-            Fetching { retry_at: now.mono, held, attempts: 0, turn: 1, transfer: None }
+            let retry = Retry::between(timeout, timeout.times(LONGEST_WAIT));
+            Fetching { retry_at: now.mono, held, attempts: 0, turn: 1, retry, transfer: None }
         })
     }
 
@@ -160,8 +164,10 @@ struct Fetching {
     held: EntryId,
     /// How often the member has begun.
     attempts: usize,
-    /// The length of a turn, in election timeouts.
+    /// The length of a turn, in waits for an answer.
     turn: u64,
+    /// Backs off when an answer comes after the turn of its member. A turn and the wait for entries are longer then.
+    retry: Retry,
     /// None while the member waits for a state.
     transfer: Option<Transfer>,
 }
@@ -260,7 +266,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     fn fetching(&mut self, now: Now) -> &mut Fetching {
-        self.fetcher.fetching(now, self.replica.raft().log())
+        self.fetcher.fetching(now, self.election_timeout(), self.replica.raft().log())
     }
 
     /// Begins an attempt to fetch what follows the certified log.
@@ -291,7 +297,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         transfer: Transfer,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        let timeout = self.election_timeout();
+        let timeout = self.fetching(now).retry.wait();
         let ends = now.mono.after(timeout.times(self.fetching(now).turn));
         let turn = Turn { began: now.mono, ends, after: transfer.after.index };
         self.ask(now, Transfer { turn, is_continued: transfer.has_entries, ..transfer }, out);
@@ -318,7 +324,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             return self.begin_turn(now, next, out);
         }
         // Another request now would tell the source of a loss. The turn has time for some later ones.
-        let timeout = self.election_timeout();
+        let timeout = self.fetching(now).retry.wait();
         let ends = now.mono.after(timeout.times(self.fetching(now).turn.max(KEPT_TURN)));
         let turn = Turn { began: now.mono, ends, after: it.after.index };
         let kept = Transfer { turn, is_continued: true, best_rate: rate.max(it.best_rate), ..it };
@@ -331,7 +337,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         transfer: Transfer,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        let timeout = self.election_timeout();
+        let timeout = self.fetching(now).retry.wait();
         self.fetching(now).wait_for_entries(now, timeout, transfer);
         let request = Fetch { epoch: self.opening().epoch, after: transfer.after };
         out.out.push(Output::Fetch { to: transfer.from, request });
@@ -402,6 +408,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         {
             self.ask(now, Transfer { has_seen_gap: true, ..transfer }, out);
             return Ok(());
+        }
+        if from != transfer.from && segment.after == transfer.after && !transfer.has_entries {
+            self.fetching(now).retry.repeat(now.mono);
         }
         let goal = transfer.goal;
         let is_wanted = from == transfer.from

@@ -7,12 +7,13 @@ use super::Gaps;
 use crate::bounded::{List, Map};
 use crate::id::{Index, Members, Slot};
 use crate::limits::{MOST, by_backend};
+use crate::pace::Retry;
 use crate::time::{Instant, Span};
 
 /// All sources together send about one part in so many of the state during a race.
 const RACE: usize = 16;
-/// With this, a review waits for four timeouts.
-const MOST_IDLENESS: u8 = 12;
+/// The longest time between two reviews, in timeouts.
+const LONGEST_WAIT: u64 = 4;
 /// A chunk counts as lost when so many later ones have come.
 const OVERTAKING: u8 = 2;
 
@@ -90,8 +91,8 @@ pub struct Copies<const N: usize> {
     spent: Members,
     asked: Asked,
     reviewed_at: Instant,
-    /// The reviews that have found no gain count for four each, and the others count it down.
-    idleness: u8,
+    /// A source takes a repeated request for a loss. So the reviews become rarer while a round trip outlasts them.
+    retry: Option<Retry>,
 }
 
 fn rate_of(bytes: usize, time: Span) -> u64 {
@@ -106,7 +107,7 @@ impl<const N: usize> Copies<N> {
             self.copies.clear();
             self.spent = Members::NONE;
             self.asked = Asked::Nobody;
-            self.idleness = 0;
+            self.retry = None;
         }
     }
 
@@ -132,7 +133,8 @@ impl<const N: usize> Copies<N> {
     /// wanted. An earlier call asks nobody again.
     pub fn review(&mut self, now: Instant, timeout: Span, sources: Members) -> Members {
         let time = now.since(self.reviewed_at);
-        if time < self.pause(timeout) && self.asked != Asked::Nobody {
+        let retry = self.retry.get_or_insert(Retry::between(timeout, timeout.times(LONGEST_WAIT)));
+        if time < retry.wait() && self.asked != Asked::Nobody {
             return Members::NONE;
         }
         let gain = |source| {
@@ -159,17 +161,10 @@ impl<const N: usize> Copies<N> {
         self.copies.iter_mut().for_each(|(_, it)| it.at_review = it.received());
         self.reviewed_at = now;
         self.sources = sources;
-        self.idleness = if is_idle {
-            self.idleness.saturating_add(4).min(MOST_IDLENESS)
-        } else {
-            self.idleness.saturating_sub(1)
-        };
+        if is_idle {
+            self.retry.iter_mut().for_each(|it| it.repeat(now));
+        }
         to_ask.minus(self.spent)
-    }
-
-    /// A source takes a repeated request for a loss. So the reviews become rarer while a round trip outlasts them.
-    fn pause(&self, timeout: Span) -> Span {
-        timeout.times(u64::from(self.idleness.div_ceil(4)).saturating_add(1))
     }
 
     fn begin_race(&mut self, now: Instant) {
