@@ -2,10 +2,12 @@
 
 use quorate::__private::sandbox::{Faults, Link, Note, Sandbox, SandboxKeys, TestKeys};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
+use quorate::crdt::{Delta, Document};
 use quorate::event::{SteppedDown, ViewLeft};
+use quorate::group::Mergeable;
 use quorate::limits::{Limits, SERVER};
 use quorate::member::client::{Input, Outcome, Request};
-use quorate::member::{Hybrid, Member, Mode, Output, Raft};
+use quorate::member::{Hybrid, Member, Merging, Mode, Output, Raft};
 use quorate::time::Span;
 use quorate::{Event, Machine, Position, StateMachine};
 
@@ -14,6 +16,29 @@ use quorate::{Event, Machine, Position, StateMachine};
 struct Depot {
     commands: u64,
     ballast: u32,
+    /// It stays empty.
+    document: Document<String, ()>,
+}
+
+impl Mergeable for Depot {
+    type Place = String;
+    type Data = ();
+
+    fn document(&self) -> &Document<String, ()> {
+        &self.document
+    }
+
+    fn document_mut(&mut self) -> &mut Document<String, ()> {
+        &mut self.document
+    }
+
+    fn may_diverge(_: &Vec<u8>) -> bool {
+        false
+    }
+
+    fn merge(_: Delta<String, ()>) -> Vec<u8> {
+        Vec::new()
+    }
 }
 
 impl StateMachine for Depot {
@@ -48,6 +73,10 @@ impl DepotMode for Hybrid<Depot, TestKeys> {
     const FOUNDERS: u64 = 4;
 }
 
+impl<M: DepotMode> DepotMode for Merging<M> {
+    const FOUNDERS: u64 = M::FOUNDERS;
+}
+
 const MBIT: u64 = 125_000;
 const GBIT: u64 = 125_000_000;
 
@@ -80,13 +109,12 @@ fn cases() -> Vec<Case> {
         jitter: Span::micros(200),
     };
     let far = Case { round_trip: Span::millis(300), ..usual };
-    let all = vec![
+    vec![
         usual,
         far,
         Case { rate: GBIT, load: 6_000, ..usual },
         Case { rate: GBIT, load: 300, ..far },
-    ];
-    all
+    ]
 }
 
 struct Run<M: Mode> {
@@ -278,6 +306,12 @@ fn snapshots_installed(pause: Span) -> usize {
 fn a_leader_renews_its_snapshot_only_once_for_a_member_that_returns() {
     let installed = [3_000, 3_500, 4_000, 4_500].map(Span::micros).map(snapshots_installed);
     assert!(installed.iter().all(|it| (1..=2).contains(it)), "{installed:?}");
+}
+
+#[test]
+fn a_member_that_merges_gets_a_state_once_and_at_the_speed_of_its_link() {
+    cases().into_iter().for_each(assert_catches_up::<Merging<Raft<Depot>>>);
+    cases().into_iter().for_each(assert_catches_up::<Merging<Hybrid<Depot, TestKeys>>>);
 }
 
 fn assert_ends<M: DepotMode>(case: Case) {
