@@ -18,6 +18,7 @@ use crate::time::{Instant, Span};
 
 /// What the leader knows about one follower.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub(super) struct Progress {
     /// The highest acknowledged index, and the round that the follower had received by then.
     pub(super) matched: Index,

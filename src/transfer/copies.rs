@@ -86,7 +86,7 @@ enum Asked {
 pub struct Copies<const N: usize> {
     of: Option<Index>,
     sources: Members,
-    copies: Map<Slot, Copy<N>, { by_backend(MOST.members, MOST.members - 1) }>,
+    by_source: Map<Slot, Copy<N>, { by_backend(MOST.members, MOST.members - 1) }>,
     /// The sources whose copy was whole, and did not do. They are asked again when no other one sends anything.
     spent: Members,
     asked: Asked,
@@ -104,7 +104,7 @@ impl<const N: usize> Copies<N> {
     pub fn want(&mut self, state: Option<Index>) {
         if self.of != state {
             self.of = state;
-            self.copies.clear();
+            self.by_source.clear();
             self.spent = Members::NONE;
             self.asked = Asked::Nobody;
             self.retry = None;
@@ -120,13 +120,13 @@ impl<const N: usize> Copies<N> {
     /// Whether a source has been sending the state since before the last review, and has not finished.
     #[must_use]
     pub fn is_under_way(&self) -> bool {
-        self.copies.values().any(|it| it.at_review > it.at_start && it.received() > it.at_review)
+        self.by_source.values().any(|it| it.at_review > it.at_start && it.received() > it.at_review)
     }
 
     /// The number of bytes that this source has sent without a gap.
     #[must_use]
     pub fn received(&self, source: Slot) -> usize {
-        self.copies.get(&source).map_or(0, Copy::received)
+        self.by_source.get(&source).map_or(0, Copy::received)
     }
 
     /// Returns the sources to ask for what follows their [copy](Self::received). Call this about once in each `timeout` while the state is
@@ -138,7 +138,7 @@ impl<const N: usize> Copies<N> {
             return Members::NONE;
         }
         let gain = |source| {
-            self.copies.get(&source).map_or(0, |it| it.received().saturating_sub(it.at_review))
+            self.by_source.get(&source).map_or(0, |it| it.received().saturating_sub(it.at_review))
         };
         let still: Members = sources.iter().filter(|it| gain(*it) == 0).collect();
         let is_idle = still == sources && self.asked != Asked::Nobody;
@@ -158,7 +158,7 @@ impl<const N: usize> Copies<N> {
                 sources
             }
         };
-        self.copies.iter_mut().for_each(|(_, it)| it.at_review = it.received());
+        self.by_source.iter_mut().for_each(|(_, it)| it.at_review = it.received());
         self.reviewed_at = now;
         self.sources = sources;
         if is_idle {
@@ -168,7 +168,7 @@ impl<const N: usize> Copies<N> {
     }
 
     fn begin_race(&mut self, now: Instant) {
-        self.copies.iter_mut().for_each(|(_, it)| it.at_start = it.received());
+        self.by_source.iter_mut().for_each(|(_, it)| it.at_start = it.received());
         self.asked = Asked::All { since: now };
     }
 
@@ -187,7 +187,7 @@ impl<const N: usize> Copies<N> {
             at_start: 0,
             at_review: 0,
         };
-        let copy = self.copies.or_insert(from, new).filter(|it| it.length == length)?;
+        let copy = self.by_source.or_insert(from, new).filter(|it| it.length == length)?;
         let before = copy.received();
         copy.gaps.put(&mut copy.bytes, offset, bytes);
         let received = copy.received();
@@ -197,7 +197,7 @@ impl<const N: usize> Copies<N> {
         if received == length {
             self.spent = self.spent.with(from);
             self.asked = Asked::Nobody;
-            return self.copies.remove(&from).map(|it| Next::Whole(it.bytes));
+            return self.by_source.remove(&from).map(|it| Next::Whole(it.bytes));
         }
         let race = length.checked_div(RACE.saturating_mul(self.sources.len())).unwrap_or(0);
         if let Asked::All { since } = self.asked
@@ -214,11 +214,11 @@ impl<const N: usize> Copies<N> {
     }
 
     fn end_race(&mut self, now: Instant, since: Instant) {
-        let racers = self.copies.iter().filter(|it| it.1.races_left().is_some());
+        let racers = self.by_source.iter().filter(|it| it.1.races_left().is_some());
         let Some((&source, copy)) = racers.min_by_key(|it| it.1.races_left()) else { return };
         let rate = rate_of(copy.received().saturating_sub(copy.at_start), now.since(since));
         self.asked = Asked::One { source, rate };
-        self.copies.iter_mut().for_each(|(_, it)| it.at_review = it.received());
+        self.by_source.iter_mut().for_each(|(_, it)| it.at_review = it.received());
         self.reviewed_at = now;
     }
 }

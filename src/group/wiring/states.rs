@@ -30,7 +30,7 @@ impl Place {
 }
 
 /// A chunk of a state.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub struct StateChunk<'a> {
     /// Where it begins.
     pub place: Place,

@@ -255,7 +255,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 );
             }
             Topic::NeedState(checkpoint) => {
-                self.serve_chunks(from, Place { checkpoint, offset: 0 }, cx)
+                self.serve_chunks(from, Place { checkpoint, offset: 0 }, cx);
             }
             Topic::NeedChunk(place) => self.serve_chunks(from, place, cx),
             Topic::Chunk(place, length) => apart(|| {
