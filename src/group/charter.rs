@@ -67,6 +67,7 @@ pub struct Charter<C, H> {
     checkpoints: [Checkpoint; 2],
     /// The critical commands that wait.
     queue: List<Critical<C>, REQUESTS>,
+    backlog: queue::Backlog,
     /// How many of them the next opening may contain in any case: those that were accepted while the epoch was open and no member had
     /// reported. A report counts only if its member knew of them (C16). So the timestamp of a command is not before its client has
     /// sent it, and a lease that it grants does not run out early.
@@ -121,6 +122,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             opening: Opening::first(),
             checkpoints: [Checkpoint::FIRST; 2],
             queue: List::new(),
+            backlog: queue::Backlog::NONE,
             due: 0,
             cause: None,
             followers: List::new(),
@@ -295,6 +297,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
                 if is_client(client) && !is_locked_out =>
             {
                 match decree.critical_commands() {
+                    _ if self.is_overloaded() => Answer::Full,
                     [command] if !decree.is_batch() => self.queue_critical(client, at, command),
                     commands => self.queue_batch(client, at, commands),
                 }
@@ -561,6 +564,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         (self.opening, self.checkpoints) = (opening, checkpoints);
         (self.queue, self.due, self.followers, self.last_number) =
             (queue, due, followers, last_number);
+        self.count_backlog();
         (self.wishes, self.reports) = (wishes, reports);
         Ok(())
     }

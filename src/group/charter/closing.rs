@@ -148,6 +148,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             let _ = commands.push(first.clone());
         }
         self.queue.drop_front(commands.len());
+        self.count_backlog();
         let epoch = self.opening.epoch.saturating_add(1);
         // From rules 8 on, only a liar calls its time doubtful.
         let has_doubts = self.rules < RulesNumber::EIGHTH;

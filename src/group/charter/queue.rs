@@ -10,7 +10,50 @@ use crate::limits::REQUESTS;
 use crate::rules::RulesNumber;
 use crate::state_machine::Position;
 
+/// From rules 8 on, no client's command waits for more openings than these. Its client would give up before it takes effect.
+const OPENINGS: usize = 8;
+
+/// How many openings the queue needs, and what the last of them holds. It follows from the queue, so no snapshot has it.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Backlog {
+    openings: usize,
+    commands: usize,
+    bytes: usize,
+}
+
+impl Backlog {
+    pub(super) const NONE: Self = Self { openings: 0, commands: 0, bytes: 0 };
+
+    fn with(self, command: &impl Command, most: usize, most_bytes: u32) -> Self {
+        let length = Count::of(command);
+        let bytes = self.bytes.saturating_add(length);
+        if (1..most).contains(&self.commands) && bytes <= most_bytes as usize {
+            Self { commands: self.commands.saturating_add(1), bytes, ..self }
+        } else {
+            Self { openings: self.openings.saturating_add(1), commands: 1, bytes: length }
+        }
+    }
+}
+
 impl<C: Command, H: HashFunction> Charter<C, H> {
+    /// Whether the commands that wait fill so many openings that clients are refused.
+    pub(super) fn is_overloaded(&self) -> bool {
+        self.rules >= RulesNumber::EIGHTH && self.backlog.openings >= OPENINGS
+    }
+
+    /// Call this whenever commands have left the queue.
+    pub(super) fn count_backlog(&mut self) {
+        let add =
+            |all: Backlog, it: &Critical<C>| all.with(&it.command, self.most, self.most_bytes);
+        self.backlog = self.queue.iter().fold(Backlog::NONE, add);
+    }
+
+    /// Returns whether the queue has had room.
+    fn enqueue(&mut self, critical: Critical<C>) -> bool {
+        let backlog = self.backlog.with(&critical.command, self.most, self.most_bytes);
+        self.queue.push(critical).map(|()| self.backlog = backlog).is_ok()
+    }
+
     pub(super) fn queue_critical(&mut self, client: ClientId, at: Position, command: &C) -> Answer {
         if Count::of(command) > self.most_bytes as usize {
             return Answer::TooLarge;
@@ -22,7 +65,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             self.own_sequence = sequence;
         }
         let critical = Critical { client, sequence, command: command.clone() };
-        if self.queue.push(critical).is_ok() { Answer::Accepted } else { Answer::Full }
+        if self.enqueue(critical) { Answer::Accepted } else { Answer::Full }
     }
 
     /// Takes a batch only if the council has left numbers free for it (C26).
@@ -45,7 +88,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         for (command, later) in commands.iter().zip((0..commands.len() as u64).rev()) {
             let sequence = at.entry.index.number().saturating_sub(later);
             // The queue has room for all.
-            let _ = self.queue.push(Critical { client, sequence, command: command.clone() });
+            self.enqueue(Critical { client, sequence, command: command.clone() });
         }
         Answer::AcceptedBatch
     }
