@@ -21,6 +21,7 @@
 //! 7. A leader merges changes once it has applied an entry of its own term, because only then its state contains everything that
 //!    was committed before. It needs no copy and no disk for those of other members: `merger`.
 //! 8. A member with a quorum takes over another one's changes that have waited for [`Config::after`], and passes them on to the leader.
+//!    The time counts anew with each part of a long merge that the log takes.
 //! 9. Before the copy learns that an actor has retired, the host keeps that actor's changes that the log may lack: `keep_retiring`.
 //! 10. A copy refuses a value with which its merge might not fit, as far as the member knows the log. Where all members can add a value at the
 //!     same place, each gets an equal part of the values that the log's document has room for.
@@ -71,7 +72,7 @@ use crate::reconcile::{self, Exchange, Message};
 use crate::time::{Instant, Now, Span};
 use copy::Copied;
 use hosting::Beside;
-use merger::Merger;
+use merger::{Merger, Unmerged};
 use room::Gauge;
 
 /// How long a member waits before it looks again for what deleted counters have left.
@@ -116,7 +117,7 @@ pub struct Degraded<S: Mergeable> {
     merger: Merger,
     gauge: Gauge,
     /// Since when other members say that they have changes which the log lacks, and when one said it last.
-    unmerged: Option<(Instant, Instant)>,
+    unmerged: Option<Unmerged>,
     sweeps_at: Instant,
     answers: Map<ClientId, Answer<S::Response>, { MOST.sessions }>,
     /// Whether some of them were not given yet.
@@ -390,7 +391,8 @@ impl<S: Mergeable> Degraded<S> {
                 let has_more = if self.is_on {
                     !log.seen().includes(&wanted.seen)
                 } else {
-                    wanted.seen.unmerged(log.seen()).is_some() && self.is_merge_overdue(now, pause)
+                    wanted.seen.unmerged(log.seen()).is_some()
+                        && self.is_merge_overdue(now, pause, log)
                 };
                 if has_more {
                     self.begin(present, out).kept_until = now.after(pause);
@@ -430,9 +432,17 @@ impl<S: Mergeable> Degraded<S> {
 
     /// Notes that another member has changes that the log lacks. Returns whether that has lasted so long that the member may not reach the
     /// leader (rule 8).
-    fn is_merge_overdue(&mut self, now: Instant, pause: Span) -> bool {
-        let since = self.unmerged.filter(|it| now < it.1.after(pause)).map_or(now, |it| it.0);
-        self.unmerged = Some((since, now));
+    fn is_merge_overdue(
+        &mut self,
+        now: Instant,
+        pause: Span,
+        log: &Document<S::Place, S::Data>,
+    ) -> bool {
+        let progress = log.progress();
+        let is_merging = |it: &Unmerged| log.is_receiving() && it.progress != progress;
+        let earlier = self.unmerged.filter(|it| now < it.heard_at.after(pause) && !is_merging(it));
+        let since = earlier.map_or(now, |it| it.since);
+        self.unmerged = Some(Unmerged { since, heard_at: now, progress });
         self.applied >= self.applies_from && now >= since.after(self.config.after)
     }
 

@@ -20,7 +20,9 @@ use crate::group::degraded::hosting::{Beside, Session, paced};
 use crate::group::degraded::{self, Happened, Present};
 use crate::group::{Degraded, Mergeable};
 use crate::id::{ClientId, EntryId, NodeId, Slot};
-use crate::limits::{ACTORS, COMMAND, DOCUMENT, MOST, NAME, PART, TEXT, VALUES, inline, larger};
+use crate::limits::{
+    ACTORS, COMMAND, DOCUMENT, MOST, NAME, PART, TEXT, VALUES, by_backend, inline, larger,
+};
 use crate::machine::{Machine, Outbox, Refused};
 use crate::replica::{self, Replica};
 use crate::rules::agreement::HeldBy;
@@ -30,6 +32,8 @@ use pieces::Pieces;
 
 /// The bytes of a part: what its actors have seen, its removals, and values of five commands.
 const PART_BYTES: usize = 64 + 60 * ACTORS + 34 * PART + 5 * COMMAND;
+/// A part takes two round trips, so it should be long. But it is lost with any of its frames.
+const COMMANDS_IN_PART: usize = by_backend(9, 4);
 /// The bytes of a snapshot with nothing but short responses and a full document.
 const SNAPSHOT_BYTES: usize = 128 + 40 * MOST.sessions + DOCUMENT / 2 * 3;
 
@@ -119,8 +123,8 @@ fn check_capacities(members: usize, document: usize, snapshot: usize) -> Result<
 
 fn config(own: &Own) -> degraded::Config {
     let mut config = paced(own.config.degraded.unwrap_or_default(), own.config.timeout);
-    config.exchange.bytes =
-        config.exchange.bytes.min(own.config.longest_command().saturating_mul(4));
+    let longest = own.config.longest_command().saturating_mul(COMMANDS_IN_PART);
+    config.exchange.bytes = config.exchange.bytes.min(longest);
     config
 }
 

@@ -2,11 +2,13 @@
 
 use super::Part;
 use crate::bounded::Map;
+use crate::codec::{Codec, Count, Digester};
 use crate::crdt::{self, Document, Progress, Wanted};
 use crate::event::{Event, Ignored};
 use crate::id::{Members, Slot};
 use crate::limits::MOST;
 use crate::machine::Outbox;
+use crate::pace::Retry;
 use crate::time::{Instant, Span};
 
 /// How replicas exchange a document.
@@ -29,6 +31,11 @@ impl Config {
     /// How long a transfer may stand still before another peer may begin one.
     pub(crate) const fn patience(&self) -> Span {
         self.interval.times(10)
+    }
+
+    /// When a part may be repeated. A peer that asks once per interval gets the first repetition, and two within the patience.
+    const fn retry(&self) -> Retry {
+        Retry::between(self.interval.divided(2), self.interval.times(4))
     }
 }
 
@@ -90,6 +97,39 @@ struct Peer {
     all_after: Option<Progress>,
     /// How often in a row its digest differed.
     doubts: u32,
+    /// The digest of the question for which it has got its last part, and when it may get that part again.
+    served: Option<u64>,
+    retry: Retry,
+}
+
+impl Peer {
+    /// Whether to answer this question with a part. A repeated question may have crossed the part, so it gets another one only when that
+    /// is overdue (rule 6).
+    fn may_get_part(&mut self, now: Instant, question: u64) -> bool {
+        let is_repeated = self.served.replace(question) == Some(question);
+        if !is_repeated {
+            self.retry.begin(now);
+        } else if now >= self.retry.due() {
+            self.retry.repeat(now);
+        } else {
+            return false;
+        }
+        true
+    }
+
+    /// Another question than the last one shows that the part has arrived.
+    fn note_question(&mut self, now: Instant, question: u64) {
+        if self.served.take_if(|it| *it != question).is_some() {
+            self.retry.answered(now);
+        }
+    }
+}
+
+fn digest_of(wanted: &Wanted) -> u64 {
+    let mut digester = Digester::new(Count::of(wanted));
+    // A digester has room for everything.
+    let _ = wanted.encode(&mut digester);
+    digester.finish()
 }
 
 /// The peers of a replica. The document is elsewhere, so that it can be a part of another state.
@@ -119,7 +159,14 @@ impl Exchange {
         });
         for slot in peers.iter().take(MOST.members) {
             if self.peers.get(&slot).is_none() {
-                let peer = Peer { ask_at: Instant::ORIGIN, all_after: None, doubts: 0 };
+                let retry = self.config.retry();
+                let peer = Peer {
+                    ask_at: Instant::ORIGIN,
+                    all_after: None,
+                    doubts: 0,
+                    served: None,
+                    retry,
+                };
                 let _ = self.peers.insert(slot, peer);
             }
         }
@@ -174,7 +221,11 @@ impl Exchange {
                     (peer.doubts, peer.ask_at) = (peer.doubts.saturating_add(1), now.after(pause));
                     peer.all_after = Some(Progress::START);
                 }
-                if let Some(part) = document.answer(wanted, self.config.bytes) {
+                let question = digest_of(wanted);
+                peer.note_question(now, question);
+                if let Some(part) = document.answer(wanted, self.config.bytes)
+                    && peer.may_get_part(now, question)
+                {
                     out.push(Output::Send { to: from, message: Message::Part(part) });
                 }
             }

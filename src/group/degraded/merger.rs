@@ -38,6 +38,15 @@ enum Step {
     Submitted(u64),
 }
 
+/// What another member than the leader knows of changes that the log lacks.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Unmerged {
+    pub(super) since: Instant,
+    /// When it has last heard of them, and the log's [progress](Document::progress) then.
+    pub(super) heard_at: Instant,
+    pub(super) progress: u64,
+}
+
 /// What a leader knows of changes that the log lacks.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Merger {
