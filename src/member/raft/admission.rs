@@ -13,6 +13,7 @@ use crate::membership::gate::{
     Description, Entry, Greeting, Misfit, Objection, Quarantine, Refusal, Urgency, Verdict,
 };
 use crate::membership::roster::MemberId;
+use crate::pace::Retry;
 
 /// After how many election timeouts a member that was accepted introduces itself again. So it learns that it was removed.
 pub(super) const AGAIN: u64 = 8;
@@ -65,7 +66,11 @@ impl<S: State> Raft<S> {
     pub(super) fn knock(&mut self, cx: &mut Context<'_>) {
         for (node, link) in self.links.to.iter_mut() {
             if link.knock_at <= cx.now.mono {
-                link.knock_at = cx.now.mono.after(self.replica.raft().config().heartbeat);
+                let heartbeat = self.replica.raft().config().heartbeat;
+                let retry =
+                    link.knocks.get_or_insert(Retry::between(heartbeat, cx.own.config.timeout));
+                link.knock_at = cx.now.mono.after(retry.wait());
+                retry.repeat(cx.now.mono);
                 cx.send(*node, encoding!(Message::Knock));
             }
         }
@@ -166,6 +171,7 @@ impl<S: State> Raft<S> {
                 if let Some(link) = self.links.meet(node, (run, by.identity), self.promise) {
                     (link.sends, link.knock_at) =
                         (true, cx.now.mono.after(cx.own.config.timeout.times(AGAIN)));
+                    link.knocks = None;
                 }
             }
             Err(Misfit::Foreign(refusal)) => self.hear_refusal(run, by, refusal, cx),

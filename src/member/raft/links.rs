@@ -8,6 +8,7 @@ use crate::limits::MOST;
 use crate::member::mode::{Context, Run};
 use crate::membership::gate::Book;
 use crate::membership::roster::MemberId;
+use crate::pace::Retry;
 use crate::time::Instant;
 
 /// For how many election timeouts a token counts.
@@ -52,6 +53,8 @@ pub(super) struct Link {
     /// The last entry that the speaker has called durable.
     pub(super) stored: EntryId,
     pub(super) knock_at: Instant,
+    /// Set while knocks stay without an accepted introduction. Each one causes an introduction, which is long.
+    pub(super) knocks: Option<Retry>,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
@@ -114,6 +117,7 @@ impl Links {
                 is_foreign: false,
                 answered,
                 knock_at: Instant::ORIGIN,
+                knocks: None,
                 ..*it
             };
         }
