@@ -22,6 +22,7 @@ use crate::event::{Event, Ignored};
 use crate::id::{Members, Slot};
 use crate::limits::{Limit, MOST};
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
+use crate::pace::Retry;
 use crate::quorum;
 use crate::state_machine::Position;
 use crate::time::{Instant, Now, Span};
@@ -34,7 +35,8 @@ pub struct Config {
     /// The sequence number after which this client begins. It must not be below that of any earlier
     /// request of this client, including those before a restart.
     pub first: u64,
-    /// The retransmission interval. It should be longer than a request usually takes.
+    /// The shortest wait before a retransmission. The client waits longer after each one, and if its last requests have taken longer: at
+    /// most for an eighth of `give_up`.
     pub resend: Span,
     /// The timeout for a request, including all retransmissions. It should be longer than a few
     /// view changes take.
@@ -128,7 +130,7 @@ pub enum Outcome<R> {
 struct Request<W, R> {
     work: W,
     kind: Kind,
-    send_at: Instant,
+    is_sent: bool,
     give_up_at: Instant,
     answers: List<(Slot, Answer<R>), { MOST.members }>,
 }
@@ -139,14 +141,34 @@ pub struct Client<W, R> {
     config: Config,
     now: Instant,
     sequence: u64,
+    /// It measures the time until `f + 1` answers are alike, so no single member sets it.
+    retry: Retry,
     request: Option<Request<W, R>>,
+}
+
+/// The timer of a request that may take `give_up`. It leaves room for eight transmissions.
+pub(crate) const fn retry(resend: Span, give_up: Span) -> Retry {
+    Retry::between(resend, longest_wait(resend, give_up))
+}
+
+const fn longest_wait(resend: Span, give_up: Span) -> Span {
+    let share = give_up.divided(8);
+    if share.as_micros() > resend.as_micros() { share } else { resend }
 }
 
 impl<W, R> Client<W, R> {
     /// Creates a client without a request.
     #[must_use]
     pub const fn new(config: Config) -> Self {
-        Self { now: Instant::ORIGIN, sequence: config.first, request: None, config }
+        let retry = retry(config.resend, config.give_up);
+        Self { now: Instant::ORIGIN, sequence: config.first, retry, request: None, config }
+    }
+
+    /// Begins anew, without a request. The client keeps what it has measured.
+    #[doc(hidden)]
+    pub fn renew(&mut self, config: Config) {
+        let retry = self.retry.within(config.resend, longest_wait(config.resend, config.give_up));
+        *self = Self { retry, ..Self::new(config) };
     }
 
     /// The content of the present request, if there is one.
@@ -185,7 +207,7 @@ impl<W: 'static, R: Clone + Eq + 'static> Machine for Client<W, R> {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.request.as_ref().map(|it| it.send_at.min(it.give_up_at))
+        self.request.as_ref().map(|it| self.retry.due().min(it.give_up_at))
     }
 
     fn max_outputs(&self) -> usize {
@@ -197,8 +219,8 @@ impl<W, R: Clone + Eq> Client<W, R> {
     fn begin(&mut self, work: W, kind: Kind) {
         self.sequence = self.sequence.saturating_add(1);
         let give_up_at = self.now.after(self.config.give_up);
-        let (send_at, answers) = (self.now, List::new());
-        self.request = Some(Request { work, kind, send_at, give_up_at, answers });
+        let answers = List::new();
+        self.request = Some(Request { work, kind, is_sent: false, give_up_at, answers });
     }
 
     /// Stores a member's answer in place of its last one.
@@ -226,13 +248,20 @@ impl<W, R: Clone + Eq> Client<W, R> {
     fn settle<X: Outbox<Output<R>> + ?Sized>(&mut self, out: &mut X) {
         let outcome = self.accepted().cloned().map(Outcome::Done);
         let Some(request) = &mut self.request else { return };
+        if outcome.is_some() {
+            self.retry.answered(self.now);
+        }
         let is_late = self.now >= request.give_up_at;
         let outcome = outcome.or(is_late.then_some(Outcome::Unknown));
         if let Some(outcome) = outcome {
             self.request = None;
             out.push(Output::Done(outcome));
-        } else if self.now >= request.send_at {
-            request.send_at = self.now.after(self.config.resend);
+        } else if !request.is_sent || self.now >= self.retry.due() {
+            if core::mem::replace(&mut request.is_sent, true) {
+                self.retry.repeat(self.now);
+            } else {
+                self.retry.begin(self.now);
+            }
             let (to, sequence, kind) = (self.config.members, self.sequence, request.kind);
             out.push(Output::Send { to, sequence, kind });
         }

@@ -37,6 +37,7 @@ pub mod broadcast;
 mod message;
 #[cfg(feature = "alloc")]
 mod owned;
+mod patience;
 
 pub use message::{Reply, What};
 #[cfg(feature = "alloc")]
@@ -46,9 +47,11 @@ use crate::event::{Event, Ignored};
 use crate::id::{ClientId, Members, Slot};
 use crate::limits::Limit;
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
+use crate::pace::Retry;
 use crate::rng::Rng;
 use crate::time::{Instant, Now, Span};
 use core::fmt;
+use patience::Patience;
 
 /// The configuration of a client.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -61,7 +64,8 @@ pub struct Config {
     pub nodes: u8,
     /// The seed for the jitter of the backoff. It should differ from client to client.
     pub seed: u64,
-    /// The timeout for one attempt. It should be longer than a commit takes.
+    /// The timeout for one attempt. It should be longer than a commit takes. For a node that has answered later, the client waits up to
+    /// eight times as long.
     pub attempt: Span,
     /// The timeout for a request with all its attempts. It should be longer than an election takes.
     pub give_up: Span,
@@ -194,8 +198,8 @@ struct Request<W, R> {
     unrefused: u64,
     /// The number of failed attempts since the last pause.
     failed: u8,
-    /// The lower bound of the next pause.
-    pause: Span,
+    /// Gives the lower bound of the next pause.
+    pause: Retry,
     stage: Stage<R>,
 }
 
@@ -216,6 +220,7 @@ pub struct Client<W, R> {
     sequence: u64,
     /// The number of the last attempt.
     attempt: u64,
+    patience: Patience,
     request: Option<Request<W, R>>,
 }
 
@@ -241,6 +246,7 @@ impl<W, R> Client<W, R> {
             fixed: None,
             sequence: 0,
             attempt: 0,
+            patience: Patience::NONE,
             request: None,
             config,
         })
@@ -277,6 +283,33 @@ impl<W, R> Client<W, R> {
         })
     }
 
+    /// For a host that greets a node before it sends an attempt: the node has answered the greeting for this attempt.
+    pub(crate) fn note_greeting(&mut self, now: Instant, node: u8, attempt: u64) {
+        self.patience.hear(now, node, attempt, true);
+    }
+
+    /// Such a host sends the newest attempt only now, and to this node.
+    pub(crate) fn note_departure(&mut self, now: Instant, node: u8) {
+        if let Some(Request { stage: Stage::Sent { until }, .. }) = &mut self.request {
+            *until = now.after(self.patience.send(now, node, self.attempt, &self.config));
+            self.node = node;
+        }
+    }
+
+    /// The node has said that it keeps the newest attempt, and will answer late. Call this at most once for each attempt.
+    pub(crate) fn note_delay(&mut self, now: Instant) {
+        if let Some(Request { stage: Stage::Sent { until }, .. }) = &mut self.request {
+            *until = now.after(patience::longest(&self.config));
+        }
+    }
+
+    /// A host that greets has got no answer to its greeting, so the newest attempt was not sent.
+    pub(crate) fn withdraw_attempt(&mut self) {
+        if let Some(request @ Request { stage: Stage::Sent { .. }, .. }) = &mut self.request {
+            request.refused();
+        }
+    }
+
     /// Ends the present request without an outcome, because the host has got one in another way.
     #[doc(hidden)]
     pub fn abandon(&mut self) {
@@ -301,7 +334,12 @@ impl<W: Clone + 'static, R> Machine for Client<W, R> {
             Input::Tick => self.tick(),
             Input::Ask { work, kind } => self.start(work.clone(), kind),
             Input::Reply { node, attempt, reply } => {
-                if let Err(why) = self.on_reply(node, attempt, reply) {
+                let has_served = matches!(reply, Reply::Done(_) | Reply::Opened);
+                let result = self.on_reply(node, attempt, reply);
+                if result != Err(Ignored::Impossible) {
+                    self.patience.hear(self.now, node, attempt, has_served);
+                }
+                if let Err(why) = result {
                     out.event(Event::Ignored { from: Slot::new(node), why });
                 }
             }
@@ -352,7 +390,7 @@ impl<W, R> Client<W, R> {
             first: self.attempt.saturating_add(1),
             unrefused: 0,
             failed: 0,
-            pause: self.config.backoff,
+            pause: Retry::between(self.config.backoff, self.config.backoff.times(32)),
             stage: Stage::Ready,
         });
     }
@@ -471,9 +509,10 @@ impl<W, R> Client<W, R> {
 
     fn back_off(&mut self) {
         let Some(request) = &mut self.request else { return };
-        let jitter = Span::micros(self.rng.below(request.pause.as_micros()));
-        request.stage = Stage::BackingOff { until: self.now.after(request.pause.plus(jitter)) };
-        request.pause = request.pause.times(2).min(self.config.backoff.times(32));
+        let pause = request.pause.wait();
+        let jitter = Span::micros(self.rng.below(pause.as_micros()));
+        request.stage = Stage::BackingOff { until: self.now.after(pause.plus(jitter)) };
+        request.pause.repeat(self.now);
         request.failed = 0;
     }
 
@@ -498,7 +537,8 @@ impl<W, R> Client<W, R> {
                         What::Command { client, sequence: self.sequence }
                     }
                 };
-                request.stage = Stage::Sent { until: self.now.after(self.config.attempt) };
+                let wait = self.patience.send(self.now, self.node, self.attempt, &self.config);
+                request.stage = Stage::Sent { until: self.now.after(wait) };
                 out.push(Output::Send { node: self.node, attempt: self.attempt, what });
             }
             Stage::Sent { .. } | Stage::BackingOff { .. } => {}

@@ -93,6 +93,10 @@ pub(super) trait Drive<S: State, K>: Sized {
     fn remove(&mut self, node: NodeId, successor: Option<NodeId>) -> Result<(), Refused>;
     /// Answers a client that follows the members of a hybrid group.
     fn serve_end(&self, _: Caller, _: NeedEnd, _: &mut Context<'_>) {}
+    /// Whether there is room for a client's critical command.
+    fn invite(&mut self, _: &Context<'_>) -> bool {
+        true
+    }
     /// Handles a client's signed request.
     fn take_signed(&mut self, from: Caller, _: &[u8], cx: &mut Context<'_>) {
         cx.reply(from, Reply::Rejected);

@@ -23,6 +23,9 @@ pub(super) const WITH_MEMBERS: &[u8] = &[1];
 /// Asks for a part of an end in the place of a ticket. [`NeedEnd`] follows. A program with rules 7 gives a ticket, which the client ignores.
 pub(super) const WITH_END: u8 = 2;
 
+/// Asks whether the member has room for a critical command. A ticket says yes. A program with rules 7 always gives one.
+pub(super) const WITH_ROOM: &[u8] = &[3];
+
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Attempt {
     /// A random number of the client's start.
@@ -38,7 +41,7 @@ impl Attempt {
 
 #[derive(Clone, Copy)]
 pub(super) enum Ask {
-    /// [`WITH_MEMBERS`] or [`WITH_END`] may follow.
+    /// [`WITH_MEMBERS`], [`WITH_END`] or [`WITH_ROOM`] may follow.
     Ticket,
     /// The session's first command follows, if a member has [asked](Reply::Busy) for it.
     Open(Ticket, ClientId),
@@ -83,6 +86,8 @@ pub(super) enum Reply {
     Signed,
     /// An [`EndPart`] follows, and then its bytes.
     End,
+    /// Many other commands wait. This refuses a question. A command is kept, and gets its answer later. A program with rules 7 ignores it.
+    Crowded,
 }
 
 /// Asks for the first end of a council after a generation, of those since the client's newest contact has been a member.
@@ -182,6 +187,7 @@ impl_codec!(enum Reply {
     9 => Foreign,
     10 => Signed,
     11 => End,
+    12 => Crowded,
 });
 
 /// What all signatures of a group are bound to.

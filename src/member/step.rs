@@ -6,7 +6,7 @@ use super::founding::{self, Founding};
 use super::frames::{Fragment, Head};
 use super::journal::Journal;
 use super::mode::{Context, Own, Run};
-use super::requests::{Ask, Caller, Reply, Unfit, WITH_END, WITH_MEMBERS};
+use super::requests::{Ask, Caller, Reply, Unfit, WITH_END, WITH_MEMBERS, WITH_ROOM};
 use super::tickets::{Admission, Tickets};
 use super::{Input, Member, Mode, Output, Status};
 use crate::bounded::List;
@@ -257,6 +257,9 @@ fn serve(
         (Ask::Ticket, ..) if bytes.first() == Some(&WITH_END) => {
             let (_, need): (u8, _) = decode_all(bytes)?;
             mode.serve_end(from, need, cx);
+        }
+        (Ask::Ticket, ..) if bytes == WITH_ROOM && !mode.invite(cx) => {
+            cx.reply(from, Reply::Crowded);
         }
         (Ask::Ticket, ..) => {
             let reply = Reply::Ticket { ticket: tickets.issue(), is_degraded: mode.is_degraded() };

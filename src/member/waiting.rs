@@ -1,4 +1,8 @@
 //! The normal commands and the reads that wait for the replica.
+//!
+//! A leader takes only so many commands into its log at once as the group commits without delay. Otherwise one long write or a full link
+//! would hold its heartbeats back. The other commands wait here, which costs less than to refuse them and to hear them again. Their clients
+//! are told, so they do not repeat them.
 
 use super::encoded::{Command, Encoded};
 use super::growth::Trials;
@@ -8,22 +12,31 @@ use super::wall_clock::WallClockWatch;
 use super::{Mode, Output, State};
 use crate::bounded::{List, Ring};
 use crate::id::{ClientId, Index};
-use crate::limits::{Limit, MOST};
+use crate::limits::{IS_INLINE, Limit, MOST};
 use crate::machine::Refused;
+use crate::pace::Window;
 use crate::raft::Read;
 use crate::replica::{self, Outcome, Replica, Request, client_behind};
+use crate::time::Instant;
+
+/// For how many bytes of the window a request counts, whatever its length.
+const WEIGHT: usize = 64;
+/// A request that has waited for so many election timeouts is refused. Its client waits for 16.
+const LONGEST_WAIT: u64 = 12;
 
 /// A client, with its session and the number of its command. The request to open a session has the number zero.
 type Waiter = (Caller, ClientId, u64);
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Waiting {
-    /// The requests that are not in the log yet, and their clients.
+    /// The requests that are not in the log yet, their clients, and when they have arrived.
     held: List<Request<Command>, { MOST.batch }>,
     callers: List<Waiter, { MOST.batch }>,
+    arrivals: List<Instant, { MOST.batch }>,
     /// Whether the replica is taking the first of them.
     is_submitting: bool,
     logged: Ring<(Index, Waiter), { MOST.entries }>,
+    window: Window,
     /// The host's number of the read that begins in this step, and the reads that have begun.
     next_read: u64,
     reads: Ring<(Read, u64), { MOST.window }>,
@@ -35,6 +48,15 @@ impl Waiting {
     /// How many requests are not in the log yet.
     pub(super) fn held_count(&self) -> usize {
         self.held.len()
+    }
+
+    /// How many requests may be in the log and not applied. A board has too few clients to need a bound.
+    fn most_logged(&self) -> usize {
+        if IS_INLINE { usize::MAX } else { self.window.bytes() as usize / WEIGHT }
+    }
+
+    fn room(&self) -> usize {
+        self.most_logged().saturating_sub(self.logged.len())
     }
 }
 
@@ -49,21 +71,46 @@ impl Context<'_> {
             self.reply(from, Reply::Rejected);
         } else if self.waiting.held.push(request).is_err()
             || self.waiting.callers.push((from, client, sequence)).is_err()
+            || self.waiting.arrivals.push(self.now.mono).is_err()
         {
             self.reply(from, Reply::Busy);
+        } else if self.waiting.held.len() > self.waiting.most_logged() {
+            self.reply(from, Reply::Crowded);
         }
+    }
+
+    fn refuse_overdue(&mut self) {
+        let longest = self.own.config.timeout.times(LONGEST_WAIT);
+        let is_overdue = |it: &&Instant| self.now.mono.since(**it) >= longest;
+        let count = self.waiting.arrivals.iter().take_while(is_overdue).count();
+        if count > 0 {
+            self.refuse_first(count, Reply::Busy);
+            self.waiting.held.drop_front(count);
+            self.waiting.callers.drop_front(count);
+            self.waiting.arrivals.drop_front(count);
+        }
+    }
+
+    fn refuse_first(&mut self, count: usize, reply: Reply) {
+        let callers = core::mem::take(&mut self.waiting.callers);
+        callers.iter().take(count).for_each(|it| self.reply(it.0, reply));
+        self.waiting.callers = callers;
     }
 
     /// Submits the requests that wait, as far as there is room. Those that arrive during a sync share one proposal. Returns whether there were any.
     pub(super) fn submit(&mut self, mode: &mut impl Mode) -> bool {
+        self.refuse_overdue();
         if self.waiting.held.is_empty()
+            || self.waiting.room() == 0
             || (self.journal.is_syncing() && mode.replica().raft().leads())
         {
             return false;
         }
         let mut held = core::mem::take(&mut self.waiting.held);
         let batch = self.own.config.limits().batch;
-        while let Some(requests @ [_, ..]) = held.get(..held.len().min(batch).min(mode.room())) {
+        while let Some(requests @ [_, ..]) =
+            held.get(..held.len().min(batch).min(mode.room()).min(self.waiting.room()))
+        {
             let count = requests.len();
             self.waiting.is_submitting = true;
             if let Err(refused) = mode.feed(replica::Input::Submit { requests }, self) {
@@ -75,12 +122,11 @@ impl Context<'_> {
                     }
                     _ => Reply::Busy,
                 };
-                let callers = core::mem::take(&mut self.waiting.callers);
-                callers.iter().take(count).for_each(|it| self.reply(it.0, reply));
-                self.waiting.callers = callers;
+                self.refuse_first(count, reply);
             }
             self.waiting.is_submitting = false;
             self.waiting.callers.drop_front(count);
+            self.waiting.arrivals.drop_front(count);
             held.drop_front(count);
         }
         self.waiting.held = held;
@@ -103,9 +149,11 @@ impl Context<'_> {
         replica: &Replica<Encoded<S>>,
         output: replica::Output,
     ) {
-        let Waiting { callers, is_submitting, logged, next_read, reads, .. } = &mut *self.waiting;
+        let Waiting { callers, is_submitting, logged, window, next_read, reads, .. } =
+            &mut *self.waiting;
         match output {
             replica::Output::Submitted { first, count } if core::mem::take(is_submitting) => {
+                window.sent(self.now.mono, first.index.number());
                 // There is room for a whole log.
                 callers
                     .iter()
@@ -113,6 +161,7 @@ impl Context<'_> {
                     .for_each(|(it, nth)| _ = logged.push((first.index.plus(nth.into()), *it)));
             }
             replica::Output::Applied { index } => {
+                self.measure(index);
                 while let Some(&(_, (to, client, sequence))) =
                     self.waiting.logged.get(0).filter(|it| it.0 <= index)
                 {
@@ -133,8 +182,26 @@ impl Context<'_> {
         }
     }
 
+    /// Tells the window that the entries up to this one are applied.
+    fn measure(&mut self, index: Index) {
+        if IS_INLINE || self.waiting.logged.is_empty() {
+            return;
+        }
+        // A heartbeat waits behind only a part of this queue, so it may be twice as long as that of a link.
+        let timeout = self.own.config.timeout.times(2);
+        let waiting = &mut *self.waiting;
+        if !waiting.held.is_empty() {
+            let count = waiting.logged.iter().take_while(|it| it.0 <= index).count();
+            waiting.window.delivered(self.now.mono, count.saturating_mul(WEIGHT) as u64, timeout);
+        }
+        waiting.window.answered(self.now.mono, index.number(), timeout);
+    }
+
     /// Ends all that the replica has begun. The clients ask the next leader.
     pub(super) fn give_up(&mut self) {
+        if !self.waiting.logged.is_empty() {
+            self.waiting.window.lost();
+        }
         while let Some((_, (to, ..))) = self.waiting.logged.pop_front() {
             self.reply(to, Reply::Unknown);
         }

@@ -32,6 +32,12 @@ impl Retry {
         }
     }
 
+    /// The same timer with other bounds. It keeps what it has measured.
+    #[must_use]
+    pub const fn within(self, least: Span, most: Span) -> Self {
+        Self { least, most, ..self }
+    }
+
     /// A new message is sent.
     pub const fn begin(&mut self, now: Instant) {
         self.sent_at = now;

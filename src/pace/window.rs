@@ -45,6 +45,12 @@ pub struct Window {
     timed_at: Instant,
 }
 
+impl Default for Window {
+    fn default() -> Self {
+        Self::NEW
+    }
+}
+
 impl Window {
     /// A message may always have so many bytes, which fill a datagram.
     pub const SHORT: u32 = 1_280;

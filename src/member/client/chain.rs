@@ -1,16 +1,18 @@
 //! Follows the members of a hybrid group along the chain of signed ends. One node that has the chain is enough, and it may lie.
 //!
-//! While a request is under way, the client asks one node after the other for the next end, one in each election timeout. An end may be
+//! While a request is under way, the client asks one node after the other for the next end, one in each election timeout, and
+//! more rarely after each round without news. An end may be
 //! longer than a frame, so it comes in parts. Without an allocator a client has no room for it, and keeps its contacts.
 
-use super::{Context, Output};
+use super::{Context, Output, Own};
 use crate::bounded::List;
 use crate::codec::Codec;
 use crate::id::NodeId;
 use crate::limits::{IS_INLINE, MOST, by_backend};
+use crate::member::Keys;
 use crate::member::hybrid::Trust;
 use crate::member::requests::{Ask, Attempt, EndPart, NeedEnd, WITH_END};
-use crate::member::{Config, Keys};
+use crate::pace::Retry;
 use crate::time::Instant;
 
 /// The most bytes of an end. A liar can make a client store so many.
@@ -30,6 +32,11 @@ pub(super) struct Chain {
     last_asked: NodeId,
     /// When the next node is asked. `None` before the first request.
     asks_at: Option<Instant>,
+    pause: Retry,
+    /// The nodes that were asked since that pause has last changed.
+    asks: usize,
+    /// Whether the next question was put off since the last one.
+    is_put_off: bool,
     turn: Option<Turn>,
     /// How many election timeouts the client waits for a part. That doubles when an end stays incomplete.
     wait: u64,
@@ -48,26 +55,54 @@ struct Turn {
 }
 
 impl Chain {
-    pub(super) fn new(config: &Config) -> Self {
+    pub(super) fn new(own: &Own) -> Self {
         Self {
-            trust: Trust::in_contacts(config),
+            trust: Trust::in_contacts(&own.config),
             asked: List::new(),
             last_asked: NodeId::ZERO,
             asks_at: None,
+            pause: own.retry(),
+            asks: 0,
+            is_put_off: false,
             turn: None,
             wait: 1,
         }
     }
 
+    /// Ends the back-off, because a request begins or a node has had news.
+    pub(super) fn hurry(&mut self, own: &Own) {
+        self.pause = own.retry();
+        self.asks = 0;
+    }
+
+    /// A member is crowded, so the next question waits. It does so once, because that member may lie.
+    pub(super) fn put_off(&mut self, own: &Own) {
+        if !core::mem::replace(&mut self.is_put_off, true) {
+            self.asks_at = self.asks_at.map(|it| it.after(own.config.timeout.times(LONGEST_WAIT)));
+        }
+    }
+
+    /// When to call [`settle`](Self::settle), while a request is under way.
+    pub(super) fn deadline(&self, own: &Own) -> Option<Instant> {
+        let wait = own.config.timeout.times(self.wait);
+        self.turn.as_ref().map(|it| it.heard_at.after(wait)).or(self.asks_at)
+    }
+
     /// Asks the next of these nodes, if that is due.
     pub(super) fn settle<R>(&mut self, nodes: &[NodeId], cx: &mut Context<'_, R>) {
         let now = cx.now.mono;
-        let later = now.after(cx.own.config.timeout);
+        let later = now.after(self.pause.wait());
         self.end_late_turn(cx);
         if IS_INLINE || self.turn.is_some() || now < *self.asks_at.get_or_insert(later) {
             return;
         }
         self.asks_at = Some(later);
+        self.is_put_off = false;
+        self.asks = self.asks.saturating_add(1);
+        if self.asks >= nodes.len() {
+            self.asks = 0;
+            self.pause.repeat(now);
+        }
         if let Some(&next) = nodes.iter().min_by_key(|it| (**it <= self.last_asked, **it)) {
             self.last_asked = next;
             self.expect(next);
@@ -133,6 +168,7 @@ impl Chain {
         let offset = turn.bytes.len();
         if is_news {
             self.expect(from);
+            self.hurry(cx.own);
         }
         self.ask(from, after, offset, cx);
     }

@@ -9,11 +9,13 @@ mod signed;
 use super::frames::{Encoding, bytes_of};
 use super::requests::{Ask, Attempt, CRITICAL, Change, Reply, Unfit, Verdict};
 use super::{Bytes, Config, ConfigError, Keys, NoKeys, PublicKey, State};
+use crate::client::broadcast;
 use crate::codec::Codec;
 use crate::group::{Answer, OPERATOR};
 use crate::id::{ClientId, NodeId};
 use crate::limits::{Limit, MOST};
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
+use crate::pace::Retry;
 use crate::rng::Rng;
 use crate::time::{Instant, Now, Span};
 use core::fmt;
@@ -106,7 +108,7 @@ pub enum Outcome<R> {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[non_exhaustive]
 pub enum Refusal {
-    /// No member could take it in time.
+    /// No member could take it in time: the group has no quorum, or too many other requests wait.
     Unavailable,
     /// A member has no quorum, and may not take this change without one.
     NoQuorum,
@@ -194,6 +196,11 @@ impl Own {
     fn may_lie(&self) -> bool {
         self.config.founders.iter().any(|it| it.key.is_some())
     }
+
+    /// The timer of a message that is repeated to the same members.
+    fn retry(&self) -> Retry {
+        broadcast::retry(self.config.timeout, self.timeout)
+    }
 }
 
 /// One step of a client.
@@ -269,6 +276,9 @@ impl<S: State, K: Keys> Client<S, K> {
         let cx = &mut Context { now, own: &self.own, out };
         self.normal.hear((from, attempt), reply, bytes, cx);
         let Some(signing) = &mut self.signing else { return };
+        if matches!(reply, Reply::Crowded) {
+            signing.chain.put_off(cx.own);
+        }
         if !matches!(reply, Reply::End) {
             return signing.hear((from, attempt), reply, bytes, cx);
         }
@@ -332,6 +342,9 @@ impl<S: State, K: Keys> Machine for Client<S, K> {
         self.normal.settle(cx);
         if let Some(signing) = &mut self.signing {
             signing.settle(cx);
+            if !is_busy {
+                signing.chain.hurry(cx.own);
+            }
             if self.normal.deadline().or(signing.deadline()).is_some() {
                 signing.chain.settle(self.normal.nodes(), cx);
             }
@@ -340,7 +353,9 @@ impl<S: State, K: Keys> Machine for Client<S, K> {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.normal.deadline().or_else(|| self.signing.as_ref()?.deadline())
+        let request = self.normal.deadline().or_else(|| self.signing.as_ref()?.deadline())?;
+        let chain = self.signing.as_ref().and_then(|it| it.chain.deadline(&self.own));
+        Some(chain.map_or(request, |it| it.min(request)))
     }
 
     fn max_outputs(&self) -> usize {

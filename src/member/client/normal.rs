@@ -11,6 +11,7 @@ use crate::member::ConfigError;
 use crate::member::encoded::CommandBytes;
 use crate::member::requests::{Ask, Attempt, MemberList, Reply, Unfit, Verdict, WITH_MEMBERS};
 use crate::member::tickets::Ticket;
+use crate::pace::Retry;
 use crate::time::{Instant, Span};
 
 /// A ticket is used for so long after its member's last answer. If the member has forgotten it, an attempt's outcome is unknown.
@@ -33,8 +34,10 @@ enum Stage {
     /// The client has only asked for a ticket, so the attempt has no effect.
     Knocking,
     Sent,
-    /// This member alone gets the command from now on, because another one would apply it again. It is repeated then.
-    Unmerged(Ticket, Instant),
+    /// The member has said that the command waits behind many others.
+    Queued,
+    /// This member alone gets the command from now on, because another one would apply it again.
+    Unmerged(Ticket, Retry),
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -55,6 +58,8 @@ pub(super) struct Normal<R> {
     sent: Option<Sent>,
     /// The places of the members without a quorum that have refused the command, and of those that were asked instead.
     tried: Members,
+    /// The places of the members whose tickets are awaited.
+    knocked: Members,
     /// What to report if no member takes the request.
     refusal: Refusal,
 }
@@ -88,13 +93,16 @@ impl<R: Codec> Normal<R> {
             gives_up_at: Instant::ORIGIN,
             sent: None,
             tried: Members::NONE,
+            knocked: Members::NONE,
             refusal: Refusal::Unavailable,
         })
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
         match self.sent {
-            Some(Sent { stage: Stage::Unmerged(_, at), .. }) => Some(at.min(self.gives_up_at)),
+            Some(Sent { stage: Stage::Unmerged(_, retry), .. }) => {
+                Some(retry.due().min(self.gives_up_at))
+            }
             _ => self.machine.deadline(),
         }
     }
@@ -115,6 +123,7 @@ impl<R: Codec> Normal<R> {
 
     fn begin(&mut self, first: Option<u8>, cx: &mut Context<'_, R>) {
         self.sent = None;
+        self.knocked = Members::NONE;
         self.machine.prepare(
             first,
             cx.own.config.timeout.times(2),
@@ -181,6 +190,9 @@ impl<R: Codec> Normal<R> {
         if let Some((&to, bytes)) = self.nodes.get(usize::from(sent.place)).zip(frame) {
             (cx.out)(Output::Send { to, bytes });
         }
+        if sent.stage == Stage::Knocking {
+            self.knocked = self.knocked.with(Slot::new(sent.place));
+        }
         self.sent = Some(sent);
     }
 
@@ -199,28 +211,25 @@ impl<R: Codec> Normal<R> {
             (_, Some(Sent { stage: Stage::Unmerged(..), .. })) => {
                 return self.hear_unmerged(place, reply, rest, cx);
             }
-            (
-                Reply::Ticket { ticket, is_degraded },
-                Some(sent @ Sent { stage: Stage::Knocking, .. }),
-            ) => {
-                self.ticket = Some((place, ticket, cx.now.mono.after(FRESH)));
-                self.asks_again_at = cx.now.mono.after(LONGEST_USE);
-                if let Ok(list) = decode_all(rest) {
-                    self.follow(&list, place, cx);
-                }
-                // The log must not get the command too.
-                if !(is_degraded && self.accepts_unmerged) || self.machine.has_lost_attempt() {
-                    return self.send(Sent { stage: Stage::Sent, ..sent }, cx);
-                }
-                self.machine.abandon();
-                self.sent = Some(Sent { stage: Stage::Unmerged(ticket, cx.now.mono), ..sent });
-                return;
+            (Reply::Ticket { ticket, is_degraded }, _)
+                if self.knocked.contains(Slot::new(place)) =>
+            {
+                self.knocked = self.knocked.minus(Members::only(Slot::new(place)));
+                self.machine.note_greeting(cx.now.mono, place, attempt.number);
+                return self.use_ticket(place, ticket, is_degraded, rest, cx);
+            }
+            (Reply::Crowded, Some(sent @ Sent { stage: Stage::Sent, .. })) => {
+                self.sent = Some(Sent { stage: Stage::Queued, ..sent });
+                return self.machine.note_delay(cx.now.mono);
             }
             (Reply::Foreign, Some(Sent { stage: Stage::Knocking, .. })) => {
                 (self.refusal, self.sent) = (Refusal::OtherConfig, None);
                 client::Reply::NotLeader { leader: None }
             }
-            (Reply::Ticket { .. } | Reply::Signed | Reply::End | Reply::Foreign, _)
+            (
+                Reply::Ticket { .. } | Reply::Signed | Reply::End | Reply::Foreign | Reply::Crowded,
+                _,
+            )
             | (_, Some(Sent { stage: Stage::Knocking, .. })) => return,
             (Reply::Done, _) => {
                 self.ticket
@@ -243,6 +252,12 @@ impl<R: Codec> Normal<R> {
                 self.shows_command = true;
                 client::Reply::Busy
             }
+            // The request would end while its next attempt waits, so nobody would know its outcome.
+            (Reply::Busy, Some(Sent { stage: Stage::Queued, .. }))
+                if self.gives_up_at.since(cx.now.mono) < cx.own.timeout.divided(2) =>
+            {
+                client::Reply::Rejected
+            }
             // A liar could say this for ever, so the client sometimes asks another member.
             (Reply::Busy, _) if attempt.number.is_multiple_of(4) => {
                 client::Reply::NotLeader { leader: None }
@@ -254,6 +269,35 @@ impl<R: Codec> Normal<R> {
             }
         };
         self.step(Input::Reply { node: place, attempt: attempt.number, reply }, cx);
+    }
+
+    /// Sends the attempt that waits for a ticket. A late ticket counts, although the client has asked another member since.
+    fn use_ticket(
+        &mut self,
+        place: u8,
+        ticket: Ticket,
+        is_degraded: bool,
+        members: &[u8],
+        cx: &mut Context<'_, R>,
+    ) {
+        let Some(sent) = self.sent.filter(|it| it.stage == Stage::Knocking) else { return };
+        let now = cx.now.mono;
+        self.ticket = Some((place, ticket, now.after(FRESH)));
+        self.asks_again_at = now.after(LONGEST_USE);
+        self.machine.note_departure(now, place);
+        if let Ok(list) = decode_all(members) {
+            self.follow(&list, place, cx);
+        }
+        // The log must not get the command too.
+        let stage = if is_degraded && self.accepts_unmerged && !self.machine.has_lost_attempt() {
+            self.machine.abandon();
+            let mut retry = cx.own.retry();
+            retry.begin(now);
+            Stage::Unmerged(ticket, retry)
+        } else {
+            Stage::Sent
+        };
+        self.send(Sent { place, stage, ..sent }, cx);
     }
 
     fn hear_unmerged(&mut self, place: u8, reply: Reply, rest: &[u8], cx: &mut Context<'_, R>) {
@@ -340,23 +384,14 @@ impl<R: Codec> Normal<R> {
             Some(Sent { stage: Stage::Unmerged(..), .. }) if cx.now.mono >= self.gives_up_at => {
                 self.end(Outcome::Unknown, cx);
             }
-            Some(sent @ Sent { stage: Stage::Unmerged(ticket, _), .. }) => self.send(
-                Sent {
-                    stage: Stage::Unmerged(ticket, cx.now.mono.after(cx.own.config.timeout)),
-                    ..sent
-                },
-                cx,
-            ),
-            Some(Sent { stage: Stage::Knocking, place: node, number: attempt, .. }) => {
+            Some(sent @ Sent { stage: Stage::Unmerged(ticket, mut retry), .. }) => {
+                retry.repeat(cx.now.mono);
+                self.send(Sent { stage: Stage::Unmerged(ticket, retry), ..sent }, cx);
+            }
+            Some(Sent { stage: Stage::Knocking, .. }) => {
                 self.sent = None;
-                self.step(
-                    Input::Reply {
-                        node,
-                        attempt,
-                        reply: client::Reply::NotLeader { leader: None },
-                    },
-                    cx,
-                );
+                self.machine.withdraw_attempt();
+                self.step(Input::Tick, cx);
             }
             _ => self.step(Input::Tick, cx),
         }

@@ -1,4 +1,7 @@
 //! Sends signed requests: the [broadcasting client](crate::client::broadcast) with signatures, and with numbers that it learns from the members.
+//!
+//! A client that `f + 1` members have called crowded asks for room before it signs a command, until `f + 1` have some. One of them is correct,
+//! so liars neither hold a client back nor let it in. After half of its time it gives up, because the command needs the other half.
 
 use super::chain::Chain;
 use super::{Context, Outcome, Output, Own, Refusal};
@@ -14,12 +17,13 @@ use crate::member::config::slot_among;
 use crate::member::encoded::{Command, CommandBytes};
 use crate::member::frames::bytes_of;
 use crate::member::requests::{
-    Ask, Attempt, DECREE, Reply, SignedDecree, Verdict, identity, name_of_answer,
+    Ask, Attempt, DECREE, Reply, SignedDecree, Verdict, WITH_ROOM, identity, name_of_answer,
 };
 use crate::member::{Bytes, Keys};
 use crate::quorum;
+use crate::rng::Rng;
 use crate::state_machine::Position;
-use crate::time::Instant;
+use crate::time::{Instant, Span};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Signing<R, K> {
@@ -37,17 +41,38 @@ pub(super) struct Signing<R, K> {
     /// Whether a council with lower rules does not allow the request.
     pub(super) needs_rules_8: bool,
     gives_up_at: Instant,
-    round: Option<Round<R>>,
+    /// The members that have said that too many clients wait, since this one has last begun to ask for room.
+    crowded: Members,
+    machine: broadcast::Client<(), Result<Verdict<R>, Refusal>>,
+    round: Option<Round>,
 }
 
-/// The request, or the question for the last number that comes before it.
+/// The request, or a question that comes before it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-struct Round<R> {
-    machine: broadcast::Client<(), Result<Verdict<R>, Refusal>>,
+struct Round {
     name: Digest,
     frame: Bytes,
-    /// The answers to the question.
-    numbers: Option<Map<Slot, u64, { MOST.members }>>,
+    awaits: Awaits,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+enum Awaits {
+    /// The client's last number, which these members have told.
+    Number(Map<Slot, u64, { MOST.members }>),
+    /// Room for the command, which these members have.
+    Room(Members),
+    Verdict,
+}
+
+/// A client asks a crowded group for room once in so many election timeouts.
+const BETWEEN_KNOCKS: u64 = 6;
+
+fn config(own: &Own, resend: Span, give_up: Span) -> broadcast::Config {
+    // Clients that have begun together must not repeat together.
+    let spread = Rng::new(own.number).below(resend.divided(4).as_micros());
+    let resend = resend.plus(Span::micros(spread));
+    let members = Members::first(own.config.contacts.len());
+    broadcast::Config { members, first: 0, resend, give_up }
 }
 
 impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
@@ -57,7 +82,7 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
         Self {
             id,
             keys,
-            chain: Chain::new(&own.config),
+            chain: Chain::new(own),
             identity,
             attempt,
             last: 0,
@@ -66,12 +91,14 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
             refusal: None,
             needs_rules_8: false,
             gives_up_at: Instant::ORIGIN,
+            crowded: Members::NONE,
+            machine: broadcast::Client::new(config(own, own.config.timeout, own.timeout)),
             round: None,
         }
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.round.as_ref()?.machine.deadline()
+        self.round.as_ref().and(self.machine.deadline())
     }
 
     pub(super) fn ask(&mut self, command: CommandBytes, cx: &mut Context<'_, R>) {
@@ -114,6 +141,23 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
     }
 
     fn begin(&mut self, cx: &mut Context<'_, R>) {
+        if self.must_ask_for_room(cx.own) {
+            self.crowded = Members::NONE;
+            self.attempt.number = self.attempt.number.saturating_add(1);
+            let frame = cx.frame(self.attempt, Ask::Ticket, &|sink| sink.put(WITH_ROOM));
+            let frame = frame.unwrap_or_default();
+            let awaits = Awaits::Room(Members::NONE);
+            return self.broadcast(Round { name: Digest::NULL, frame, awaits }, cx);
+        }
+        self.sign(cx);
+    }
+
+    fn must_ask_for_room(&self, own: &Own) -> bool {
+        let is_crowded = self.crowded.len() > quorum::liars(own.config.contacts.len());
+        is_crowded && self.refusal.is_none() && self.id != OPERATOR
+    }
+
+    fn sign(&mut self, cx: &mut Context<'_, R>) {
         self.attempt.number = self.attempt.number.saturating_add(1);
         self.last = self.last.saturating_add(self.is_numbered.into());
         let decree = if self.is_numbered { self.decree.clone() } else { List::new() };
@@ -129,36 +173,45 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
             return self
                 .end(Outcome::Refused(Refusal::Council(crate::group::Answer::TooLarge)), cx);
         };
-        self.broadcast(name, frame, cx);
+        let awaits = if self.is_numbered { Awaits::Verdict } else { Awaits::Number(Map::new()) };
+        self.broadcast(Round { name, frame, awaits }, cx);
     }
 
     /// Sends what is under way to the new contacts. It keeps its number and its name, so it takes effect at most once.
     pub(super) fn follow_contacts(&mut self, cx: &mut Context<'_, R>) {
-        if let Some(Round { name, frame, .. }) = self.round.take() {
-            self.broadcast(name, frame, cx);
-        }
+        self.crowded = Members::NONE;
+        let Some(round) = self.round.take() else { return };
+        let awaits = match round.awaits {
+            Awaits::Number(_) => Awaits::Number(Map::new()),
+            Awaits::Room(_) => Awaits::Room(Members::NONE),
+            Awaits::Verdict => Awaits::Verdict,
+        };
+        self.broadcast(Round { awaits, ..round }, cx);
     }
 
-    fn broadcast(&mut self, name: Digest, frame: Bytes, cx: &mut Context<'_, R>) {
-        let (members, give_up) =
-            (Members::first(cx.own.config.contacts.len()), self.gives_up_at.since(cx.now.mono));
-        let machine = broadcast::Client::new(broadcast::Config {
-            members,
-            first: 0,
-            resend: cx.own.config.timeout,
-            give_up,
+    fn broadcast(&mut self, round: Round, cx: &mut Context<'_, R>) {
+        let left = self.gives_up_at.since(cx.now.mono);
+        let timeout = cx.own.config.timeout;
+        self.machine.renew(match round.awaits {
+            Awaits::Room(_) => {
+                config(cx.own, timeout.times(BETWEEN_KNOCKS), left.minus(cx.own.timeout.divided(2)))
+            }
+            Awaits::Number(_) | Awaits::Verdict => config(cx.own, timeout, left),
         });
-        self.round =
-            Some(Round { machine, name, frame, numbers: (!self.is_numbered).then(Map::new) });
+        self.round = Some(round);
         self.step(Input::Ask { work: (), kind: Kind::Command }, cx);
     }
 
     fn step(&mut self, input: Input<(), Result<Verdict<R>, Refusal>>, cx: &mut Context<'_, R>) {
         let (Some(round), mut outputs) = (&mut self.round, List::<_, 1>::new()) else { return };
-        // Each machine gets one request.
-        let _ = round.machine.step(cx.now, input, &mut outputs);
+        // The machine is renewed for each request.
+        let _ = self.machine.step(cx.now, input, &mut outputs);
         match outputs.pop() {
             Some(broadcast::Output::Send { to, .. }) => {
+                let to = match &round.awaits {
+                    Awaits::Room(given) => to.minus(*given),
+                    Awaits::Number(_) | Awaits::Verdict => to,
+                };
                 for node in to.iter().filter_map(|it| cx.own.config.contacts.get(it.position())) {
                     (cx.out)(Output::Send { to: node.id, bytes: round.frame.clone() });
                 }
@@ -167,15 +220,12 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
                 self.conclude(it.answer, cx);
             }
             Some(broadcast::Output::Done(broadcast::Outcome::Unknown)) => {
-                let was_sent = core::mem::take(&mut self.is_numbered);
-                self.end(
-                    if was_sent {
-                        Outcome::Unknown
-                    } else {
-                        Outcome::Refused(Refusal::Unavailable)
-                    },
-                    cx,
-                );
+                if round.awaits == Awaits::Verdict {
+                    self.is_numbered = false;
+                    self.end(Outcome::Unknown, cx);
+                } else {
+                    self.end(Outcome::Refused(Refusal::Unavailable), cx);
+                }
             }
             None => {}
         }
@@ -210,16 +260,32 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
                 )
                 .then(|| decode_all(rest).ok())?
         };
-        let answer = match (reply, verdict(), &mut round.numbers) {
+        let answer = match (reply, verdict(), &mut round.awaits) {
+            (Reply::Crowded, _, awaits) => {
+                self.crowded = self.crowded.with(from);
+                if matches!(awaits, Awaits::Number(_)) && self.must_ask_for_room(cx.own) {
+                    self.begin(cx);
+                }
+                return;
+            }
+            (Reply::Ticket { .. }, _, Awaits::Room(given)) => {
+                *given = given.with(from);
+                if given.len() > quorum::liars(contacts.len()) {
+                    // The command follows the question for the number at once.
+                    self.crowded = if self.is_numbered { self.crowded } else { Members::NONE };
+                    self.sign(cx);
+                }
+                return;
+            }
             // These have no signature, so they end only a question.
-            (Reply::Foreign, _, Some(_)) => Err(Refusal::OtherConfig),
-            (Reply::Rejected, _, Some(_)) => Err(Refusal::UnknownKey),
-            (Reply::Signed, Some(Verdict::Last(number)), Some(numbers)) => {
+            (Reply::Foreign, _, Awaits::Number(_)) => Err(Refusal::OtherConfig),
+            (Reply::Rejected, _, Awaits::Number(_)) => Err(Refusal::UnknownKey),
+            (Reply::Signed, Some(Verdict::Last(number)), Awaits::Number(numbers)) => {
                 let _ = numbers.insert(from, number);
                 self.adopt_number(quorum::correct(contacts.len()), cx);
                 return;
             }
-            (Reply::Signed, Some(verdict), None) => Ok(verdict),
+            (Reply::Signed, Some(verdict), Awaits::Verdict) => Ok(verdict),
             _ => return,
         };
         // The signature names the request, so the answer needs no position.
@@ -229,8 +295,10 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
 
     /// Ends the question and sends the request, if so many members have answered.
     fn adopt_number(&mut self, least: usize, cx: &mut Context<'_, R>) {
-        let numbers = self.round.as_ref().and_then(|it| it.numbers.as_ref());
-        let Some(numbers) = numbers.filter(|it| it.len() >= least) else { return };
+        let Some(Round { awaits: Awaits::Number(numbers), .. }) = &self.round else { return };
+        if numbers.len() < least {
+            return;
+        }
         // The highest number that a correct member has reached, so no liar uses the numbers up.
         let liars = quorum::liars(cx.own.config.contacts.len());
         let is_supported =

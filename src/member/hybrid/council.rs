@@ -6,6 +6,7 @@ use super::critical::Callers;
 use super::keyring::{Checked, Keyring, payload_digest, state_digest};
 use super::messages::Topic;
 use super::recall::Recall;
+use super::seen::Seen;
 use super::upgrade::{UPGRADE, objection};
 use crate::bounded::{Shared, apart};
 use crate::certificates::{Accusation, Rejected, Sign, Signed, Verify};
@@ -61,6 +62,7 @@ pub(super) struct Surroundings<K: Keys> {
     pub(super) ring: Keyring<K>,
     pub(super) witness: Witness<K::Proof>,
     pub(super) callers: Callers,
+    pub(super) seen: Seen<K::Proof>,
 }
 
 impl<K: Keys> Surroundings<K> {

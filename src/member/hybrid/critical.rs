@@ -1,6 +1,7 @@
 //! Takes signed requests to the council, and answers their clients.
 
 use super::council::Surroundings;
+use super::intake::Intake;
 use super::keyring::Checked;
 use super::roll_call::Attendance;
 use super::upgrade::objection;
@@ -30,6 +31,7 @@ pub(super) struct Callers {
     all: Map<ClientId, (Caller, Digest, Option<Index>), { MOST.sessions }>,
     /// The last certified entry at which none of them had a response.
     checked_at: Option<EntryId>,
+    intake: Intake,
 }
 
 impl<K: Keys> Surroundings<K> {
@@ -61,35 +63,44 @@ impl<K: Keys> Surroundings<K> {
     ) {
         if let Some(&(to, ..)) = self.callers.all.get(&client).filter(|it| it.1 == name) {
             self.callers.all.remove(&client);
-            if !self.sign_answer(to, name, encoding!(verdict), cx) {
-                self.sign_answer(to, name, encoding!(Verdict::<()>::TooLong), cx);
+            if !self.sign_answer(to, client, name, encoding!(verdict), cx) {
+                self.sign_answer(to, client, name, encoding!(Verdict::<()>::TooLong), cx);
             }
         }
     }
 
     fn sign_answer(
-        &self,
+        &mut self,
         to: Caller,
+        client: ClientId,
         request: Digest,
         verdict: Encoding<'_>,
         cx: &mut Context<'_>,
     ) -> bool {
-        let proof = self.ring.keys.sign(name_of_answer::<K>(request, verdict).bytes());
+        let name = name_of_answer::<K>(request, verdict);
+        let proof = self.seen.proof_of(client, name, || self.ring.keys.sign(name.bytes()));
         cx.answer(to, encoding!(Reply::Signed, proof; |sink| verdict(sink)))
+    }
+
+    /// Whether the request with this name has the signature of its client.
+    fn is_genuine(&mut self, config: &Config, name: Digest, it: &SignedDecree<K::Proof>) -> bool {
+        let check = || self.ring.is_genuine(config, name, it);
+        // Only the keys in the configuration never change.
+        if it.client == OPERATOR || config.clients.get(&it.client).is_some() {
+            self.seen.is_genuine(it.client, name, &it.proof, check)
+        } else {
+            check()
+        }
     }
 }
 
 impl<S: State, K: Keys> Hybrid<S, K> {
     #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn serve_client(&mut self, from: Caller, bytes: &[u8], cx: &mut Context<'_>) {
-        let (config, ring) = (&cx.own.config, &self.host.ring);
+        let config = &cx.own.config;
         let request = match decode_all::<SignedDecree<K::Proof>>(bytes) {
             _ if self.phase != Phase::Running => return cx.reply(from, Reply::Busy),
-            Ok(it) if it.decree.is_empty() && ring.is_genuine(config, ring.name_of(&it), &it) => {
-                let last = Verdict::<()>::Last(self.council.last_number(it.client));
-                self.host.sign_answer(from, ring.name_of(&it), encoding!(last), cx);
-                return;
-            }
+            Ok(it) if it.decree.is_empty() => return self.tell_number(from, &it, cx),
             // The signed attempt keeps the answer from going to another client's attempt.
             other => other
                 .ok()
@@ -102,10 +113,43 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         }
     }
 
+    fn intake(&mut self, cx: &Context<'_>) -> &mut Intake {
+        self.host.callers.intake.at(cx.now.mono, cx.own.config.timeout)
+    }
+
+    /// The requests that wait for the council, or for an opening.
+    fn backlog(&self) -> usize {
+        self.council.council().waiting().saturating_add(self.constitution().charter().queue().len())
+    }
+
+    fn is_crowded(&mut self, cx: &Context<'_>) -> bool {
+        let waiting = self.backlog();
+        self.intake(cx).is_crowded(waiting)
+    }
+
+    pub(super) fn invite_client(&mut self, cx: &Context<'_>) -> bool {
+        let waiting = self.backlog();
+        self.intake(cx).invite(waiting)
+    }
+
+    /// Answers the question for a client's last number.
+    fn tell_number(&mut self, to: Caller, question: &SignedDecree<K::Proof>, cx: &mut Context<'_>) {
+        let name = self.host.ring.name_of(question);
+        if question.client != OPERATOR && self.is_crowded(cx) {
+            cx.reply(to, Reply::Crowded);
+        } else if self.host.is_genuine(&cx.own.config, name, question) {
+            let last = Verdict::<()>::Last(self.council.last_number(question.client));
+            self.host.sign_answer(to, question.client, name, encoding!(last), cx);
+        } else {
+            cx.reply(to, Reply::Rejected);
+        }
+    }
+
     /// Takes a client's request, or refuses it, or leaves it for the client to repeat.
     #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn consider(&mut self, from: Caller, request: Checked<K>, cx: &mut Context<'_>) {
-        let is_open = self.council.is_open((request.request.client, request.request.sequence));
+        let client = request.request.client;
+        let is_open = self.council.is_open((client, request.request.sequence));
         let room = if is_open { self.room_for(&request, cx) } else { Room::Enough };
         let attendance =
             if is_open { self.call_roll(from, &request, cx) } else { Attendance::Enough };
@@ -118,13 +162,20 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             Some(Unfit::TooNew) if self.expects_version() => return,
             None if room == Room::Unknown || attendance == Attendance::Unknown => return,
             Some(why) => {
-                self.host.sign_answer(from, request.name, encoding!(Verdict::<()>::Unfit(why)), cx);
+                let verdict = Verdict::<()>::Unfit(why);
+                self.host.sign_answer(from, client, request.name, encoding!(verdict), cx);
                 return;
             }
             None => {}
         }
+        if self.host.callers.all.get(&client).is_none_or(|it| it.1 != request.name) {
+            if self.is_crowded(cx) {
+                cx.reply(from, Reply::Crowded);
+            }
+            self.intake(cx).note_arrival();
+        }
         // There is room for each client that has a key.
-        let _ = self.host.callers.all.insert(request.request.client, (from, request.name, None));
+        let _ = self.host.callers.all.insert(client, (from, request.name, None));
         self.take_request(CLIENT, request, cx);
     }
 
@@ -146,13 +197,13 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     }
 
     pub(super) fn check_request(
-        &self,
+        &mut self,
         config: &Config,
         signed: SignedDecree<K::Proof>,
     ) -> Option<Checked<K>> {
-        let ring = &self.host.ring;
-        ring.decode(config, signed).filter(|it| {
-            self.council.has_request(&it.signed) || ring.is_genuine(config, it.name, &it.signed)
+        self.host.ring.decode(config, signed).filter(|it| {
+            self.council.has_request(&it.signed)
+                || self.host.is_genuine(config, it.name, &it.signed)
         })
     }
 
@@ -208,6 +259,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         for (&client, &(_, name, at)) in self.host.callers.all.clone().iter() {
             if let Some(response) = at.and_then(|at| self.group.responses(client, at).next()) {
                 self.host.conclude((client, name), &Verdict::Applied(response.clone()), cx);
+                self.intake(cx).note_served();
             }
         }
     }

@@ -6,6 +6,7 @@ mod council;
 mod critical;
 mod ends;
 mod generations;
+mod intake;
 mod keyring;
 #[cfg(feature = "__simulator")]
 pub(super) mod liar;
@@ -14,6 +15,7 @@ mod newcomers;
 mod recall;
 mod recovery;
 mod roll_call;
+mod seen;
 #[cfg(test)]
 #[cfg(not(feature = "alloc"))]
 mod tests;
@@ -280,6 +282,10 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
 
     fn is_outdated(&self) -> bool {
         self.generations.is_outdated
+    }
+
+    fn invite(&mut self, cx: &Context<'_>) -> bool {
+        self.invite_client(cx)
     }
 
     fn take_signed(&mut self, from: Caller, bytes: &[u8], cx: &mut Context<'_>) {

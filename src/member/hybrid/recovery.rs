@@ -7,6 +7,7 @@ use super::ends::End;
 use super::generations::Generations;
 use super::keyring::{Keyring, payload_digest};
 use super::messages::Errands;
+use super::seen::Seen;
 use super::{CouncilOf, Hybrid, Phase};
 use crate::bounded::apart;
 use crate::certificates::{Bounds, Verify};
@@ -204,6 +205,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 ring,
                 witness: core::iter::empty().collect(),
                 callers: Callers::default(),
+                seen: Seen::NONE,
             },
             generations: Generations::new(seated_in.unwrap_or(0), &own.config),
             phase: seated_in.map_or(Phase::Outside(Instant::ORIGIN), |_| Phase::Beginning(0)),

@@ -49,6 +49,10 @@ pub struct Host<M> {
     pub unheeded: Vec<Ignored>,
     /// The most signatures that one step has checked.
     pub most_checks: u64,
+    /// The signatures that its steps have made.
+    pub signatures: u64,
+    /// The signatures that they have checked.
+    pub checks: u64,
     /// The bytes that other hosts have sent to it, whether they have arrived or not.
     pub sent_to: u64,
     pub(super) sending: Backlog,
@@ -124,6 +128,8 @@ impl<M: Mode> Host<M> {
             told: Vec::new(),
             unheeded: Vec::new(),
             most_checks: 0,
+            signatures: 0,
+            checks: 0,
             sending: Backlog::default(),
             receiving: Backlog::default(),
             sync: None,
@@ -285,6 +291,8 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
         member.step(now, input, &mut Each(&mut keep))?;
         let work = host.meter.take();
         host.most_checks = host.most_checks.max(work.checks);
+        host.signatures = host.signatures.saturating_add(work.signatures);
+        host.checks = host.checks.saturating_add(work.checks);
 
         if let Some(notes) = &mut self.notes {
             let is_due = member.deadline().is_some_and(|it| it <= now.mono);

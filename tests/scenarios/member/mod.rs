@@ -11,6 +11,7 @@ mod fuzz;
 mod hybrid;
 mod leases;
 mod links;
+mod load;
 mod long_merges;
 mod merging;
 mod newcomers;

@@ -1,0 +1,57 @@
+//! How many critical commands a member invites.
+//!
+//! A signed command cannot be refused cheaply: a liar may keep it, so only the council can say that it has no effect. A member therefore
+//! holds clients back before they sign. It tells each client if too many others wait, and such a client asks for room before its next command.
+//! That question and its answer have no signature. The member still takes every command that arrives.
+//!
+//! As many clients may wait as the member has lately served in four election timeouts. So a command waits for about that long.
+
+use crate::time::{Instant, Span};
+
+/// So many clients may wait in any case. They fill an opening, which then costs little for each of them.
+const LEAST: usize = 64;
+/// For how many election timeouts a served client counts.
+const MEMORY: usize = 4;
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) struct Intake {
+    /// When the present period has begun. Each lasts for an election timeout.
+    began_at: Instant,
+    /// The clients that were served in the present period, and in those before it.
+    served: [u16; MEMORY + 1],
+    /// The clients that were invited in the present period, and whose commands have not arrived.
+    invited: u16,
+}
+
+impl Intake {
+    /// Call this before the other functions.
+    pub(super) fn at(&mut self, now: Instant, timeout: Span) -> &mut Self {
+        let periods = now.since(self.began_at).as_micros().checked_div(timeout.as_micros());
+        for _ in (0..periods.unwrap_or(0)).take(self.served.len()) {
+            let [first, second, third, fourth, _] = self.served;
+            *self = Self { began_at: now, served: [0, first, second, third, fourth], invited: 0 };
+        }
+        self
+    }
+
+    /// Whether so many waiting clients are too many.
+    pub(super) fn is_crowded(&self, waiting: usize) -> bool {
+        let served = self.served.iter().map(|it| usize::from(*it)).sum();
+        waiting >= LEAST.saturating_add(served)
+    }
+
+    /// Whether there is room for another client beside so many. Keeps that room for it.
+    pub(super) fn invite(&mut self, waiting: usize) -> bool {
+        let has_room = !self.is_crowded(waiting.saturating_add(self.invited.into()));
+        self.invited = self.invited.saturating_add(has_room.into());
+        has_room
+    }
+
+    pub(super) const fn note_arrival(&mut self) {
+        self.invited = self.invited.saturating_sub(1);
+    }
+
+    pub(super) const fn note_served(&mut self) {
+        self.served[0] = self.served[0].saturating_add(1);
+    }
+}
