@@ -18,6 +18,21 @@ fn requests_beyond_the_room_of_the_machine_get_their_outcomes_without_being_sent
     assert_eq!((signers.replies(), waste(&mut world)), (5 * CLIENTS, before));
 }
 
+#[test]
+fn a_repeated_critical_command_costs_no_second_signature_and_no_second_check() {
+    let (mut world, mut signers) = five_with(1);
+    signers.send_critical(0..1);
+    world.pass(2_000);
+    let costs =
+        |world: &mut World| ["signatures_made", "signatures_checked"].map(|it| world.sum_of(it));
+    let before = costs(&mut world);
+    for _ in 0..10 {
+        signers.repeat_critical(0..1);
+        world.pass(5);
+    }
+    assert_eq!((signers.replies(), costs(&mut world)), (5 * 11, before));
+}
+
 /// Each status finds its sender behind the member that receives it.
 #[test]
 fn no_vote_is_sent_again_to_a_member_that_advances() {

@@ -45,10 +45,15 @@ pub(crate) fn five_with(count: usize) -> (World, Signers) {
 impl Signers {
     /// Each of these clients sends a critical command, once.
     pub(crate) fn send_critical(&mut self, clients: std::ops::Range<usize>) {
+        self.sequence += 1;
+        self.repeat_critical(clients);
+    }
+
+    /// Each of these clients sends the last command again.
+    pub(crate) fn repeat_critical(&self, clients: std::ops::Range<usize>) {
         let asked = Asked::<_, ()>::Command(Decree::Critical(Command::Lease(acquire(1))));
         let asked = asked.to_bytes().unwrap();
         let keys = keys(SHARED);
-        self.sequence += 1;
         for nth in clients {
             let request =
                 Request::sign(&keys, &self.scope, id(nth), self.sequence, &asked).unwrap();

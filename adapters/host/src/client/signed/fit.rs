@@ -21,8 +21,8 @@ pub(crate) const MISFIT: &[u8] = b"\xff\xff\xff\xff\xffmisfit";
 /// What the members have told since the present request began.
 #[derive(Default)]
 pub(super) struct Doubt {
-    /// The name of the question.
-    question: Option<Digest>,
+    /// The signed question, and its name.
+    question: Option<(Arc<Request>, Digest)>,
     fitting: Members,
     /// The present request fits these members, and perhaps other kinds of request do not.
     accepting: Members,
@@ -54,13 +54,15 @@ impl Caller {
 
     pub(super) fn ask_for_interface(&mut self, out: &mut Vec<Call>) {
         let group = &self.group;
-        if let Some(doubt) = &mut self.doubt
+        let Some(doubt) = &mut self.doubt else { return };
+        if doubt.question.is_none()
             && let Some(it) =
                 Request::sign(&group.keys, &group.scope, self.client, 0, status::QUESTION)
         {
-            doubt.question = Some(group.verifier.name_of(&it));
-            out.push(Call::Send(group.members, Arc::new(it)));
+            let name = group.verifier.name_of(&it);
+            doubt.question = Some((Arc::new(it), name));
         }
+        out.extend(doubt.question.iter().map(|it| Call::Send(group.members, Arc::clone(&it.0))));
     }
 
     /// Takes a reply, if it is to that question.
@@ -70,7 +72,7 @@ impl Caller {
         out: &mut Vec<Call>,
     ) -> Option<()> {
         let doubt = self.doubt.as_mut().filter(|_| reply.is_stale && reply.sequence == 0)?;
-        let told = status::interface_in(&reply.result, doubt.question?)?;
+        let told = status::interface_in(&reply.result, doubt.question.as_ref()?.1)?;
         self.group.verifier.reply(reply.clone(), true).ok()?;
         let misfit = Interface::compare(&Interface::of_service::<S>(), &told);
         let are_enough = |all: &mut Members| {

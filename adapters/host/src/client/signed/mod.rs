@@ -46,6 +46,7 @@ use crate::signing::{
     Hello, Keys, MOST_COMMAND, Reply, Request, RollError, Speaker, Verifier, nonce, shared,
 };
 use crate::sorted::SortedMap;
+use quorate::__private::pace::Retry;
 use quorate::client::broadcast::{self, Client, Input, Kind, Outcome, Output};
 use quorate::id::{ClientId, Digest, Index, Members, Slot};
 use quorate::machine::Machine as _;
@@ -76,6 +77,10 @@ struct Pending {
     give_up_at: Instant,
     /// Until when the client waits for its last number. `None` once the request was sent.
     numbered_at: Option<Instant>,
+    /// Says how long to wait for the number after each question.
+    numbering: Retry,
+    /// The signed question for it, with its name.
+    question: Option<(Arc<Request>, Digest)>,
     /// The signed request, and the name in its answers.
     signed: Option<(Arc<Request>, Digest)>,
     /// Its receivers and its number, while it waits to be signed together with others.
@@ -239,6 +244,7 @@ impl Caller {
         self.renew_doubt(out);
         let Some(pending) = &mut self.pending else { return Ok(()) };
         pending.refusals.clear();
+        pending.question = None;
         if let Some((_, sequence)) = pending.unsigned {
             self.number = sequence.saturating_sub(1);
             self.send_anew(now, out);
@@ -266,8 +272,7 @@ impl Caller {
     fn give_up(&mut self, outcome: Outcome<Vec<u8>>, out: &mut Vec<Call>) {
         self.pending = None;
         let Group { members, resend, give_up, .. } = self.group;
-        self.machine =
-            Client::new(broadcast::Config { members, first: self.number, resend, give_up });
+        self.machine.renew(broadcast::Config { members, first: self.number, resend, give_up });
         out.push(Call::Done(outcome));
     }
 
@@ -279,10 +284,10 @@ impl Caller {
         let Some(pending) = self.pending.as_mut().filter(waits).filter(|_| insists) else {
             return false;
         };
-        pending.numbered_at =
-            Some(now.mono.after(self.group.resend.divided(4)).min(pending.give_up_at));
+        pending.numbering.repeat(now.mono);
+        pending.numbered_at = Some(pending.numbering.due().min(pending.give_up_at));
         self.ask_for_interface(out);
-        out.extend(self.question().map(|it| Call::Send(self.group.members, it)));
+        out.extend(self.question().map(|it| Call::Send(self.group.members, it.0)));
         true
     }
 
@@ -308,11 +313,15 @@ impl Caller {
         let is_recent = self.answered_at.is_some_and(|at| now.mono < at.after(pause));
         let is_known =
             kind != Kind::Command || self.doubt.is_none() && (is_recent || self.is_unheard);
+        let mut numbering = Retry::between(self.group.resend.divided(4), self.group.resend);
+        numbering.begin(now.mono);
         self.pending = Some(Pending {
             kind,
             command,
             give_up_at: now.mono.after(self.group.give_up),
-            numbered_at: (!is_known).then(|| now.mono.after(self.group.resend.divided(4))),
+            numbered_at: (!is_known).then(|| numbering.due()),
+            numbering,
+            question: None,
             signed: None,
             unsigned: None,
             path: shared::EMPTY.to_vec(),
@@ -324,7 +333,7 @@ impl Caller {
         });
         if is_known {
             self.send_anew(now, out);
-        } else if let Some(question) = self.question() {
+        } else if let Some((question, _)) = self.question() {
             out.push(Call::Send(self.group.members, question));
         }
         true
@@ -371,13 +380,13 @@ impl Caller {
         let (members, resend) = (self.group.members, self.group.resend);
         let config = broadcast::Config { members, first: self.number, resend, give_up };
         self.number = self.number.saturating_add(1);
-        self.machine = Client::new(config);
+        self.machine.renew(config);
         self.step(now, Input::Ask { work: (), kind }, out);
     }
 
     fn step(&mut self, now: Now, input: Input<(), Vec<u8>>, out: &mut Vec<Call>) {
         let mut outputs = Vec::new();
-        // Refused only if a request is under way, for which there is a new machine each time.
+        // Refused only if a request is under way, and the machine is renewed for each.
         let _ = self.machine.step(now, input, &mut outputs);
         for output in outputs {
             match output {
@@ -428,16 +437,17 @@ impl Caller {
         pending.signed.as_ref().map(|it| Arc::clone(&it.0))
     }
 
-    /// The question for the last number. Members answer it under any number, and never order it.
-    fn question(&self) -> Option<Arc<Request>> {
-        Request::sign(
-            &self.group.keys,
-            &self.group.scope,
-            self.client,
-            self.number_of_question(),
-            &[],
-        )
-        .map(Arc::new)
+    /// The question for the last number. Members answer it under any number, and never order it. It is signed once.
+    fn question(&mut self) -> Option<(Arc<Request>, Digest)> {
+        let number = self.number_of_question();
+        let Group { keys, scope, verifier, .. } = &self.group;
+        let pending = self.pending.as_mut()?;
+        if pending.question.is_none() {
+            let signed = Request::sign(keys, scope, self.client, number, &[])?;
+            let name = verifier.name_of(&signed);
+            pending.question = Some((Arc::new(signed), name));
+        }
+        pending.question.clone()
     }
 
     /// A client that insists must not count the old answers that another program with its key has got.

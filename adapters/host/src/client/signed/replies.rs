@@ -74,7 +74,7 @@ impl Caller {
         let is_of_log = reads_the_log(&pending.command);
         let Some((signed, name)) = pending.signed.as_ref().filter(|_| !question) else {
             if question && reply.is_stale && reply.sequence == self.number_of_question() {
-                let name = self.question().map(|it| self.group.verifier.name_of(&it));
+                let name = self.question().map(|it| it.1);
                 self.note_refusal(now, reply, name, out);
             }
             return None;

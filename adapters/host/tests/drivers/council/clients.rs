@@ -67,6 +67,24 @@ fn a_repeated_request_is_answered_only_if_its_client_sends_it() {
     }
 }
 
+#[test]
+fn a_repeated_request_costs_no_second_signature_and_no_second_check() {
+    let mut council = started();
+    let question = council.sign(CLIENT, 0, &[]);
+    let stale = council.request(&Asked::StaleRead(list()));
+    let command = council.request(&lease_of(1));
+    for request in [command, question, stale] {
+        council.submit(&request);
+        council.pass(Span::secs(1));
+        let costs = |it: &Council<Table>| it.member(1).costs();
+        let before = costs(&council);
+        council.replies.clear();
+        (0..10).for_each(|_| council.deliver(1, 1, &carrying(&request)));
+        assert_eq!(council.replies.len(), 10);
+        assert_eq!(costs(&council), before);
+    }
+}
+
 // Stale reads are not ordered, so only this quota keeps one client from using all of a member's time.
 #[test]
 fn a_client_has_a_quota_for_stale_reads() {

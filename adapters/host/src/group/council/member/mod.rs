@@ -161,7 +161,9 @@ impl<S: Service> Member<S> {
     }
 
     /// What its work has cost so far, by name.
-    pub(crate) fn costs(&self) -> [(&'static str, u64); 3] {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn costs(&self) -> [(&'static str, u64); 3] {
         [
             ("signatures_made", self.host.signer.made()),
             ("signatures_checked", self.host.verifier.checks().made),

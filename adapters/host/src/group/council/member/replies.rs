@@ -37,6 +37,8 @@ pub(crate) struct Replies {
     answers: Vec<Unsigned>,
     last: SortedMap<ClientId, Arc<Reply>>,
     recent: SortedMap<ClientId, VecDeque<Arc<Reply>>>,
+    /// The last reply to each client that has cost the group no position, unless it was long.
+    unordered: SortedMap<ClientId, Arc<Reply>>,
     /// How much each client was sent lately in replies that cost the group no position.
     quotas: SortedMap<ClientId, Quota>,
 }
@@ -53,6 +55,7 @@ impl Replies {
             answers,
             last,
             recent,
+            unordered: SortedMap::new(),
             quotas,
         }
     }
@@ -171,7 +174,19 @@ impl Replies {
         let mut bytes = quota.has_room(now.mono, resend.divided(2), MOST_PAYLOAD).then(answer)?;
         bytes.extend_from_slice(name.bytes());
         quota.spend(bytes.len());
-        self.signer.reply(request.client, request.sequence, at, &bytes, true).map(Arc::new)
+        // The answer to the question for the last number has no use for its position.
+        let is_placed =
+            |it: &Reply| request.command.is_empty() || (it.entry, it.stamp) == (at.entry, at.stamp);
+        let known = self.unordered.get(&request.client);
+        if let Some(it) = known.filter(|it| *it.result == *bytes && is_placed(it)) {
+            return Some(Arc::clone(it));
+        }
+        let reply =
+            Arc::new(self.signer.reply(request.client, request.sequence, at, &bytes, true)?);
+        if bytes.len() <= LONG {
+            self.unordered.insert(request.client, Arc::clone(&reply));
+        }
+        Some(reply)
     }
 }
 

@@ -21,12 +21,17 @@ use std::sync::Arc;
 /// How many accepted commands of one client may wait for their responses. Programs that share a key have one each.
 const ACCEPTED: usize = 64;
 
+/// A signed answer of at most so many bytes is kept for the last command of each client.
+const KEPT: usize = 4 << 10;
+
 /// A critical command that the council has accepted and that has not taken effect here.
 #[derive(Clone)]
 pub(crate) struct Accepted {
     /// The council's reply, which says only that the command was accepted, and the name of the request.
     pub(super) reply: Arc<Reply>,
     name: Vec<u8>,
+    /// This member's answer with the response, once it is signed.
+    signed: Option<Arc<Reply>>,
 }
 
 impl Accepted {
@@ -81,7 +86,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
     pub(crate) fn take_accepted(&mut self) -> AllAccepted {
         let (mut all, answered) = (take(&mut self.inherited), take(&mut self.answered));
         for (place, it) in answered.into_values().flatten().chain(take(&mut self.accepted)) {
-            keep(&mut all, place, it);
+            // The next council has other signatures.
+            keep(&mut all, place, Accepted { signed: None, ..it });
         }
         all
     }
@@ -92,7 +98,12 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             _ if reply.is_stale => Some(Effect::Reply(reply)),
             Some(name) => {
                 let (place, name) = ((reply.client, reply.entry.index), name.to_vec());
-                keep(&mut self.accepted, place, Accepted { reply, name });
+                let last = self.answered.get(&reply.client).and_then(VecDeque::back);
+                if let Some(it) = last.filter(|it| it.0 == place).and_then(|it| it.1.signed.clone())
+                {
+                    return Some(Effect::Reply(it));
+                }
+                keep(&mut self.accepted, place, Accepted { reply, name, signed: None });
                 self.unchecked.push(place);
                 None
             }
@@ -131,15 +142,21 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
                 answered.retain(|it| it.0 != place);
             }
             answered.drain(..answered.len().saturating_sub(ACCEPTED - 1));
+            answered.back_mut().into_iter().for_each(|it| it.1.signed = None);
             answered.push_back((place, accepted));
         }
         if !answers.is_empty() {
             let later = answers.extract_if(.., |it| self.council.host.key.defers && it.shares());
             self.drafts
                 .extend(later.filter_map(|it| it.without_signature(self.me)).map(Draft::Reply));
-            effects.extend(
-                self.signer().replies(answers).into_iter().map(Arc::new).map(Effect::Reply),
-            );
+            for reply in self.signer().replies(answers).into_iter().map(Arc::new) {
+                let place = (reply.client, reply.entry.index);
+                let last = self.answered.get_mut(&reply.client).and_then(VecDeque::back_mut);
+                if let Some(it) = last.filter(|it| it.0 == place && reply.result.len() <= KEPT) {
+                    it.1.signed = Some(Arc::clone(&reply));
+                }
+                effects.push(Effect::Reply(reply));
+            }
         }
     }
 }
