@@ -42,7 +42,7 @@
 //! - Two contradicting messages of one member are reported as evidence against it. See
 //!   [`Evidence`].
 //! - Members send their status after each change, and the others retransmit what they lack. An idle
-//!   group is silent. See `status`.
+//!   group is silent. See `status`, `pace` and `copies`.
 //!
 //! **Bounds**: with `n` members and a window of `W` positions, a member stores the votes of each
 //! member at each position, and one view-change message (with at most `W` certificates) and one
@@ -93,6 +93,7 @@
 
 mod checkpoint;
 mod config;
+mod copies;
 pub mod durability;
 mod encoding;
 pub mod evidence;
@@ -103,6 +104,7 @@ mod ordering;
 mod output;
 #[cfg(feature = "alloc")]
 mod owned;
+mod pace;
 mod payloads;
 mod requests;
 mod stamps;
@@ -136,6 +138,7 @@ use crate::limits::MOST;
 use crate::machine::Outbox;
 use crate::time::{Instant, Span, Wall};
 use durability::Disk;
+use pace::Pace;
 use requests::Requests;
 use status::Heard;
 use window::Window;
@@ -216,9 +219,11 @@ pub struct Pbft {
     new_view_due: Option<Instant>,
     /// When the turn of the present primary ends. Set with the first value that it gets committed.
     turn_ends: Option<Instant>,
-    /// When the next status is due, and how many were sent since something last changed.
-    resend_at: Option<Instant>,
-    repeats: u8,
+    pace: Pace,
+    /// When this member's status last changed, or it last voted.
+    advanced_at: Instant,
+    /// Whether it sends a probe before it retransmits. See `copies`.
+    asks_first: bool,
     /// The last status of each other member.
     heard: List<Heard, { MOST.members }>,
     /// The position of the newest state that the host has.
@@ -274,8 +279,9 @@ impl Pbft {
             failed_views: 0,
             new_view_due: None,
             turn_ends: None,
-            resend_at: None,
-            repeats: 0,
+            pace: Pace::new(&config),
+            advanced_at: Instant::ORIGIN,
+            asks_first: false,
             heard: List::new(),
             stored: low,
             disk: Disk::new(config.boot),

@@ -1,6 +1,6 @@
 //! A step of a member: it passes the input to the rule that handles it, and advances the protocol.
 
-use super::{Input, Known, Message, Output, Pbft, Reach, Verified, status};
+use super::{Input, Known, Message, Output, Pbft, Reach, Verified, copies};
 use crate::event::{Event, Ignored, Stopped, ViewLeft};
 use crate::limits::{Limit, REQUESTS};
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
@@ -23,9 +23,11 @@ impl Machine for Pbft {
         if self.stopped.is_some() {
             return None;
         }
-        let resend = self.resend_at.unwrap_or(Instant::ORIGIN);
+        let resend = self.pace.due().unwrap_or(Instant::ORIGIN);
         let request = self.requests.deadline(self.timeout()).filter(|_| self.is_active());
-        let others = [self.new_view_due, self.turn_ends, request, self.stamp_due()];
+        // A host may repeat its request for a state with each tick.
+        let fetch = (self.stored < self.window.low()).then(|| self.now.after(self.config.resend));
+        let others = [self.new_view_due, self.turn_ends, request, fetch, self.stamp_due()];
         Some(others.into_iter().flatten().fold(resend, Instant::min))
     }
 
@@ -35,7 +37,7 @@ impl Machine for Pbft {
         // for each request.
         (self.config.slots as usize)
             .saturating_mul(5)
-            .saturating_add(REQUESTS + status::BURST * 2 + 24)
+            .saturating_add(REQUESTS + copies::BURST * 2 + 24)
     }
 }
 
@@ -74,9 +76,7 @@ impl Pbft {
             self.note_known(known);
         }
         self.settle(out);
-        if self.progress() != before {
-            self.send_status_soon();
-        }
+        self.plan_status(&before);
         Ok(())
     }
 
@@ -108,16 +108,16 @@ impl Pbft {
         let seen = self.now;
         self.now = seen.max(now.mono);
         self.wall = now.wall;
-        let Some(due) = self.deadline().filter(|_| self.resend_at.is_some()) else {
+        let Some(due) = self.deadline().filter(|_| self.pace.due().is_some()) else {
             // In the first step: send the status at once, so that messages from before a restart
             // are retransmitted.
-            self.resend_at = Some(self.now);
+            self.pace.start(self.now, &self.config);
             return;
         };
         let late = self.now.since(due.max(seen));
         if late > self.config.timeout {
             out.event(Event::Overslept { late });
-            (self.resend_at, self.repeats) = (Some(self.now), 0);
+            self.pace.start(self.now, &self.config);
             self.requests.restart_timers(self.now);
             self.new_view_due = self.new_view_due.map(|_| self.now.after(self.timeout()));
         }
@@ -131,7 +131,7 @@ impl Pbft {
         } else if self.is_active() {
             self.check_requests(out);
         }
-        if self.resend_at.is_some_and(|at| self.now >= at) {
+        if self.pace.due().is_some_and(|at| self.now >= at) {
             self.retransmit(out);
         }
     }

@@ -21,6 +21,7 @@ mod joining;
 mod output;
 mod overflow;
 mod payloads;
+mod probes;
 mod quota;
 mod recovery;
 mod requests;
@@ -32,6 +33,7 @@ pub use executed::LastRequest;
 pub use host::{
     CheckedRequest, Decoded, Host, Packet, Payload, PayloadBytes, Record, SignedRequest, Sizes,
 };
+pub(crate) use joining::Questions;
 pub use joining::{Joining, Scoped, Witness};
 pub use quota::Quota;
 pub use recovery::ReplayError;
@@ -39,12 +41,13 @@ pub use states::Part;
 
 use super::{Council, Input};
 use crate::bounded::{List, Map};
-use crate::certificates::{SignedStable, Vault};
+use crate::certificates::{Checked, Signed, SignedStable, Vault};
 use crate::id::{ClientId, Digest, Index, Members, Slot};
 use crate::limits::{COUNCIL_STATE, IS_INLINE, MOST, REQUESTS, inline};
 use crate::machine::Machine;
 use crate::membership::{Detector, detector};
-use crate::pbft::Checkpoint;
+use crate::pace::Retry;
+use crate::pbft::{Checkpoint, Message};
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now};
 use executed::Executed;
@@ -74,6 +77,8 @@ pub(crate) type StateBytes = List<u8, COUNCIL_STATE>;
 pub struct CouncilMember<S: StateMachine, P, Q> {
     council: Council<S>,
     detector: Detector,
+    /// The members that were not heard since their last ping.
+    pinged: Members,
     sizes: Sizes,
     vault: Vault<P>,
     /// The payloads by digest, each with the highest position at which it was proposed.
@@ -89,9 +94,13 @@ pub struct CouncilMember<S: StateMachine, P, Q> {
     states: Map<Index, (Checkpoint, StateBytes), STATES>,
     /// The payloads that the machine has asked for since the last step.
     wanted: List<Digest, PAYLOADS>,
-    /// The payloads that this member requests from others, and when it last did.
+    /// The payloads that this member requests from others, and when it does so again.
     missing: Map<Digest, (), PAYLOADS>,
-    asked_at: Instant,
+    asking: Retry,
+    /// When to look after the primary and the state that is fetched, if this member waits for either.
+    looks_at: Option<Instant>,
+    /// This member's last status. A repetition has the same signature.
+    status: Option<Checked<Signed<Message, P>>>,
     /// While this is set, a primary proposes only in [`release`](Self::release).
     pub gathers: bool,
     /// What each member was sent lately because it had asked for it.
@@ -126,6 +135,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     ) -> Self {
         Self {
             detector,
+            pinged: Members::NONE,
             vault: Vault::without_shares(config),
             council,
             sizes,
@@ -137,7 +147,9 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             states: Map::new(),
             wanted: List::new(),
             missing: Map::new(),
-            asked_at: Instant::ORIGIN,
+            asking: Retry::between(config.resend, config.timeout.divided(2)),
+            looks_at: None,
+            status: None,
             gathers: false,
             served: Map::new(),
             #[cfg(feature = "alloc")]
@@ -159,6 +171,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// Takes the first step, and continues what was under way before a restart.
     #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub fn begin(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
+        self.council.pbft.ask_first();
         self.sign_view_change(host.signer());
         self.feed(now, Input::Tick, host);
         if let Some(new_view) = self.vault.new_view().map(|it| it.alone()) {
@@ -174,19 +187,32 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
 
     /// When to call [`tick`](Self::tick). A machine that has stopped has no deadline.
     pub fn deadline(&self) -> Option<Instant> {
-        self.detector.deadline().into_iter().chain([self.council.deadline()?]).min()
+        let machine = self.council.deadline()?;
+        let all = [self.detector.deadline(), self.payloads_due(), self.looks_at];
+        Some(all.into_iter().flatten().fold(machine, Instant::min))
     }
 
     /// Handles the passing of time.
     pub fn tick(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
         self.feed(now, Input::Tick, host);
         self.check_primary(now, host);
-        let config = self.council.pbft().config();
-        let (pause, timeout) = (config.resend, config.timeout);
+        let timeout = self.council.pbft().config().timeout;
         // A member that has not asked for this long no longer lacks anything.
         self.served.retain(|_, it| now.mono < it.last().after(timeout.times(PATIENCE)));
-        if now.mono >= self.asked_at.after(pause) {
-            self.request_missing(now, host);
+        if self.payloads_due().is_some_and(|at| now.mono >= at) {
+            self.repeat_missing(now, host);
+        }
+        if self.looks_at.take_if(|at| now.mono >= *at).is_some() {
+            self.request_states(now, host);
+        }
+        self.plan_look(now);
+    }
+
+    /// The failure detector must begin to watch a primary soon, however rare the statuses have become.
+    fn plan_look(&mut self, now: Now) {
+        let pbft = self.council.pbft();
+        if pbft.waits_for_primary() || self.council.fetching().next().is_some() {
+            self.looks_at.get_or_insert(now.mono.after(pbft.config().resend));
         }
     }
 

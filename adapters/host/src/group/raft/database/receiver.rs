@@ -117,7 +117,7 @@ impl Receiver {
             (Message::Wait | Message::Paced, _) => {
                 self.advanced_at = if message == Message::Paced { now } else { self.advanced_at };
                 it.silent_since = now;
-                return it.retry.reset();
+                return it.retry.end_back_off();
             }
             (_, Stage::Pulls(pull)) => {
                 let offset = pull.arrived;
@@ -133,7 +133,7 @@ impl Receiver {
         }
         self.advanced_at = now;
         it.silent_since = now;
-        it.retry.reset();
+        it.retry.end_back_off();
         it.again_at = now.after(it.retry.wait());
     }
 

@@ -1,0 +1,166 @@
+//! When the next status is due. A status makes the others retransmit, so it must not be sent for votes that are merely late.
+//!
+//! | what has happened | the status is due |
+//! |---|---|
+//! | the oldest open position has advanced by a phase | one wait later, but at most a timeout after the first change that no status has shown |
+//! | anything else has changed, here or at another member | within one wait |
+//! | a status was sent | twice as late each time: up to half a timeout while a client or a fetch waits, and else up to a minute |
+//!
+//! The wait is what a quorum has lately needed for a phase: at least [`Config::resend`], and at most a quarter of the timeout. A quorum needs no
+//! liar, so only a lying primary can lengthen it. Each change of the view forgets the estimate. No timer that ends a view depends on it.
+
+use super::Config;
+use crate::pace::Retry;
+use crate::time::{Instant, Span};
+
+/// The longest interval between two statuses.
+const LONGEST: Span = Span::secs(60);
+
+/// Who waits for the effect of a status.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Need {
+    /// All members have an equal status.
+    Nobody,
+    /// A member may lack something, but no client waits here.
+    Member,
+    /// A client's request waits, or the host fetches a state.
+    Urgent,
+}
+
+/// The timer of a member's statuses.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Pace {
+    retry: Retry,
+    /// `None` before the first step.
+    due: Option<Instant>,
+    /// When the first change happened that no status has shown.
+    changed_at: Instant,
+    /// How many statuses were sent since the last change.
+    repeats: u8,
+}
+
+impl Pace {
+    pub(super) const fn new(config: &Config) -> Self {
+        Self {
+            retry: Retry::between(config.resend, LONGEST),
+            due: None,
+            changed_at: Instant::ORIGIN,
+            repeats: 0,
+        }
+    }
+
+    pub(super) const fn due(&self) -> Option<Instant> {
+        self.due
+    }
+
+    pub(super) const fn repeats(&self) -> u8 {
+        self.repeats
+    }
+
+    /// Forgets all, and makes a status due now.
+    pub(super) const fn start(&mut self, now: Instant, config: &Config) {
+        *self = Self { due: Some(now), changed_at: now, ..Self::new(config) };
+    }
+
+    /// The view has changed.
+    pub(super) const fn forget_estimate(&mut self, config: &Config) {
+        self.retry = Self::new(config).retry;
+    }
+
+    /// Something has changed.
+    pub(super) fn hasten(&mut self, now: Instant, config: &Config) {
+        if core::mem::take(&mut self.repeats) > 0 {
+            self.changed_at = now;
+        }
+        self.retry.end_back_off();
+        let soon = now.after(self.first_wait(config));
+        self.due = self.due.map(|at| at.min(soon));
+    }
+
+    /// The oldest open position has advanced. `is_answer` says that a quorum has followed this member's vote.
+    pub(super) fn postpone(&mut self, now: Instant, is_answer: bool, config: &Config) {
+        if is_answer {
+            // A later answer may be the effect of the first status. Losses must not pass for a long round trip.
+            self.retry.answered(now.min(self.retry.due()));
+        }
+        self.retry.begin(now);
+        self.hasten(now, config);
+        let later = now.after(self.first_wait(config)).min(self.changed_at.after(config.timeout));
+        self.due = self.due.map(|at| if at <= now { at } else { later });
+    }
+
+    /// The status was due, and is sent to all that need it.
+    pub(super) fn sent(&mut self, now: Instant, need: Need, config: &Config) {
+        // The others retransmit only after a second status, which shows that there is no progress.
+        let is_first = self.repeats == 0 && need == Need::Urgent;
+        if !is_first {
+            self.retry.repeat(now);
+        }
+        self.repeats = self.repeats.saturating_add(1);
+        let wait = match need {
+            _ if is_first => self.first_wait(config),
+            Need::Urgent => self.retry.wait().min(config.timeout.divided(2)),
+            Need::Member => self.retry.wait(),
+            Need::Nobody => LONGEST,
+        };
+        self.due = Some(now.after(wait));
+    }
+
+    fn first_wait(&self, config: &Config) -> Span {
+        self.retry.wait().min(config.timeout.divided(4)).max(config.resend)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::{Members, Slot};
+
+    const CONFIG: Config = Config {
+        timeout: Span::secs(1),
+        resend: Span::millis(100),
+        ..Config::lan(Slot::new(0), Members::first(4), 1)
+    };
+
+    fn at(millis: u64) -> Instant {
+        Instant::ORIGIN.after(Span::millis(millis))
+    }
+
+    /// Lets a phase end at each of these times, and returns how many statuses are sent meanwhile.
+    fn statuses(pace: &mut Pace, ends: impl Iterator<Item = u64>) -> usize {
+        let mut count = 0;
+        for end in ends.map(at) {
+            while let Some(due) = pace.due().filter(|it| *it < end) {
+                pace.sent(due, Need::Urgent, &CONFIG);
+                count += 1;
+            }
+            pace.postpone(end, true, &CONFIG);
+        }
+        count
+    }
+
+    fn started() -> Pace {
+        let mut pace = Pace::new(&CONFIG);
+        pace.start(at(0), &CONFIG);
+        pace
+    }
+
+    #[test]
+    fn a_member_that_advances_slowly_sends_one_status_in_each_timeout() {
+        let count = statuses(&mut started(), (150..30_000).step_by(150));
+        assert!((25..35).contains(&count), "{count}");
+    }
+
+    #[test]
+    fn a_primary_that_delays_each_phase_lengthens_the_wait_only_up_to_its_bound_and_in_its_view() {
+        let mut pace = started();
+        let ends = (0..200).scan(0, |end, nth| {
+            *end += 100 + 5 * nth;
+            Some(*end)
+        });
+        statuses(&mut pace, ends);
+        assert_eq!(pace.first_wait(&CONFIG), Span::millis(250));
+        pace.forget_estimate(&CONFIG);
+        assert_eq!(pace.first_wait(&CONFIG), CONFIG.resend);
+    }
+}
