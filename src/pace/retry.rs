@@ -32,6 +32,12 @@ impl Retry {
         }
     }
 
+    /// The same timer with other bounds. It keeps what it has measured.
+    #[must_use]
+    pub const fn within(self, least: Span, most: Span) -> Self {
+        Self { least, most, ..self }
+    }
+
     /// A new message is sent.
     pub const fn begin(&mut self, now: Instant) {
         self.sent_at = now;
@@ -81,6 +87,12 @@ impl Retry {
         let error = self.smoothed.minus(sample).max(sample.minus(self.smoothed));
         self.deviation = self.deviation.times(3).plus(error).divided(4);
         self.smoothed = self.smoothed.times(7).plus(sample).divided(8);
+    }
+
+    /// Whether the wait has doubled since the last sample.
+    #[must_use]
+    pub const fn has_backed_off(&self) -> bool {
+        self.doublings > 0
     }
 
     /// How long the present message may stay unanswered.

@@ -45,6 +45,12 @@ pub struct Window {
     timed_at: Instant,
 }
 
+impl Default for Window {
+    fn default() -> Self {
+        Self::NEW
+    }
+}
+
 impl Window {
     /// A message may always have so many bytes, which fill a datagram.
     pub const SHORT: u32 = 1_280;
@@ -115,7 +121,9 @@ impl Window {
         let is_used = self.delivered > 0;
         // If this sender has made no queue, the way itself may have become longer.
         let has_made_queue = is_used && self.bytes > LEAST;
-        self.shortest = if has_made_queue { self.shortest } else { timeout }.min(round_trip);
+        // It grows only up to the timeout, or peers behind one link would take each other's queues for the way, and lengthen them without end.
+        let most = if has_made_queue { self.shortest } else { self.shortest.max(timeout) };
+        self.shortest = most.min(round_trip);
         let allowed = allowed_queue(timeout);
         let queue = round_trip.minus(self.shortest);
         self.is_clear = self.is_short(round_trip, timeout);
@@ -148,7 +156,8 @@ impl Window {
             self.bytes = (self.bytes / 2).max(FITTING);
             self.threshold = self.bytes;
         }
-        self.is_congested = true;
+        // A link that loses without a queue is noisy, and fewer bytes would not help.
+        self.is_congested |= !self.is_clear;
         self.timed = u64::MAX;
     }
 }

@@ -7,10 +7,13 @@ use super::Gaps;
 use crate::bounded::{List, Map};
 use crate::id::{Index, Members, Slot};
 use crate::limits::{MOST, by_backend};
+use crate::pace::Retry;
 use crate::time::{Instant, Span};
 
 /// All sources together send about one part in so many of the state during a race.
 const RACE: usize = 16;
+/// The longest time between two reviews, in timeouts.
+const LONGEST_WAIT: u64 = 4;
 /// A chunk counts as lost when so many later ones have come.
 const OVERTAKING: u8 = 2;
 
@@ -83,11 +86,13 @@ enum Asked {
 pub struct Copies<const N: usize> {
     of: Option<Index>,
     sources: Members,
-    copies: Map<Slot, Copy<N>, { by_backend(MOST.members, MOST.members - 1) }>,
+    by_source: Map<Slot, Copy<N>, { by_backend(MOST.members, MOST.members - 1) }>,
     /// The sources whose copy was whole, and did not do. They are asked again when no other one sends anything.
     spent: Members,
     asked: Asked,
     reviewed_at: Instant,
+    /// A source takes a repeated request for a loss. So the reviews become rarer while a round trip outlasts them.
+    retry: Option<Retry>,
 }
 
 fn rate_of(bytes: usize, time: Span) -> u64 {
@@ -99,9 +104,10 @@ impl<const N: usize> Copies<N> {
     pub fn want(&mut self, state: Option<Index>) {
         if self.of != state {
             self.of = state;
-            self.copies.clear();
+            self.by_source.clear();
             self.spent = Members::NONE;
             self.asked = Asked::Nobody;
+            self.retry = None;
         }
     }
 
@@ -111,23 +117,31 @@ impl<const N: usize> Copies<N> {
         self.of
     }
 
+    /// Whether a source has been sending the state since before the last review, and has not finished.
+    #[must_use]
+    pub fn is_under_way(&self) -> bool {
+        self.by_source.values().any(|it| it.at_review > it.at_start && it.received() > it.at_review)
+    }
+
     /// The number of bytes that this source has sent without a gap.
     #[must_use]
     pub fn received(&self, source: Slot) -> usize {
-        self.copies.get(&source).map_or(0, Copy::received)
+        self.by_source.get(&source).map_or(0, Copy::received)
     }
 
     /// Returns the sources to ask for what follows their [copy](Self::received). Call this about once in each `timeout` while the state is
     /// wanted. An earlier call asks nobody again.
     pub fn review(&mut self, now: Instant, timeout: Span, sources: Members) -> Members {
         let time = now.since(self.reviewed_at);
-        if time < timeout && self.asked != Asked::Nobody {
+        let retry = self.retry.get_or_insert(Retry::between(timeout, timeout.times(LONGEST_WAIT)));
+        if time < retry.wait() && self.asked != Asked::Nobody {
             return Members::NONE;
         }
         let gain = |source| {
-            self.copies.get(&source).map_or(0, |it| it.received().saturating_sub(it.at_review))
+            self.by_source.get(&source).map_or(0, |it| it.received().saturating_sub(it.at_review))
         };
         let still: Members = sources.iter().filter(|it| gain(*it) == 0).collect();
+        let is_idle = still == sources && self.asked != Asked::Nobody;
         let to_ask = match self.asked {
             Asked::One { source, rate } if rate_of(gain(source), time) > rate / 2 => Members::NONE,
             Asked::All { .. } if still != sources => still,
@@ -144,14 +158,17 @@ impl<const N: usize> Copies<N> {
                 sources
             }
         };
-        self.copies.iter_mut().for_each(|(_, it)| it.at_review = it.received());
+        self.by_source.iter_mut().for_each(|(_, it)| it.at_review = it.received());
         self.reviewed_at = now;
         self.sources = sources;
+        if is_idle {
+            self.retry.iter_mut().for_each(|it| it.repeat(now));
+        }
         to_ask.minus(self.spent)
     }
 
     fn begin_race(&mut self, now: Instant) {
-        self.copies.iter_mut().for_each(|(_, it)| it.at_start = it.received());
+        self.by_source.iter_mut().for_each(|(_, it)| it.at_start = it.received());
         self.asked = Asked::All { since: now };
     }
 
@@ -170,7 +187,7 @@ impl<const N: usize> Copies<N> {
             at_start: 0,
             at_review: 0,
         };
-        let copy = self.copies.or_insert(from, new).filter(|it| it.length == length)?;
+        let copy = self.by_source.or_insert(from, new).filter(|it| it.length == length)?;
         let before = copy.received();
         copy.gaps.put(&mut copy.bytes, offset, bytes);
         let received = copy.received();
@@ -180,7 +197,7 @@ impl<const N: usize> Copies<N> {
         if received == length {
             self.spent = self.spent.with(from);
             self.asked = Asked::Nobody;
-            return self.copies.remove(&from).map(|it| Next::Whole(it.bytes));
+            return self.by_source.remove(&from).map(|it| Next::Whole(it.bytes));
         }
         let race = length.checked_div(RACE.saturating_mul(self.sources.len())).unwrap_or(0);
         if let Asked::All { since } = self.asked
@@ -197,11 +214,11 @@ impl<const N: usize> Copies<N> {
     }
 
     fn end_race(&mut self, now: Instant, since: Instant) {
-        let racers = self.copies.iter().filter(|it| it.1.races_left().is_some());
+        let racers = self.by_source.iter().filter(|it| it.1.races_left().is_some());
         let Some((&source, copy)) = racers.min_by_key(|it| it.1.races_left()) else { return };
         let rate = rate_of(copy.received().saturating_sub(copy.at_start), now.since(since));
         self.asked = Asked::One { source, rate };
-        self.copies.iter_mut().for_each(|(_, it)| it.at_review = it.received());
+        self.by_source.iter_mut().for_each(|(_, it)| it.at_review = it.received());
         self.reviewed_at = now;
     }
 }

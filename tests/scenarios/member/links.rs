@@ -2,10 +2,12 @@
 
 use quorate::__private::sandbox::{Faults, Link, Note, Sandbox, SandboxKeys, TestKeys};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
+use quorate::crdt::{Delta, Document};
 use quorate::event::{SteppedDown, ViewLeft};
+use quorate::group::Mergeable;
 use quorate::limits::{Limits, SERVER};
 use quorate::member::client::{Input, Outcome, Request};
-use quorate::member::{Hybrid, Member, Mode, Output, Raft};
+use quorate::member::{Hybrid, Member, Merging, Mode, Output, Raft};
 use quorate::time::Span;
 use quorate::{Event, Machine, Position, StateMachine};
 
@@ -14,6 +16,29 @@ use quorate::{Event, Machine, Position, StateMachine};
 struct Depot {
     commands: u64,
     ballast: u32,
+    /// It stays empty.
+    document: Document<String, ()>,
+}
+
+impl Mergeable for Depot {
+    type Place = String;
+    type Data = ();
+
+    fn document(&self) -> &Document<String, ()> {
+        &self.document
+    }
+
+    fn document_mut(&mut self) -> &mut Document<String, ()> {
+        &mut self.document
+    }
+
+    fn may_diverge(_: &Vec<u8>) -> bool {
+        false
+    }
+
+    fn merge(_: Delta<String, ()>) -> Vec<u8> {
+        Vec::new()
+    }
 }
 
 impl StateMachine for Depot {
@@ -48,6 +73,10 @@ impl DepotMode for Hybrid<Depot, TestKeys> {
     const FOUNDERS: u64 = 4;
 }
 
+impl<M: DepotMode> DepotMode for Merging<M> {
+    const FOUNDERS: u64 = M::FOUNDERS;
+}
+
 const MBIT: u64 = 125_000;
 const GBIT: u64 = 125_000_000;
 
@@ -80,13 +109,12 @@ fn cases() -> Vec<Case> {
         jitter: Span::micros(200),
     };
     let far = Case { round_trip: Span::millis(300), ..usual };
-    let all = vec![
+    vec![
         usual,
         far,
         Case { rate: GBIT, load: 6_000, ..usual },
         Case { rate: GBIT, load: 300, ..far },
-    ];
-    all
+    ]
 }
 
 struct Run<M: Mode> {
@@ -194,7 +222,8 @@ impl<M: DepotMode> Run<M> {
 fn assert_catches_up<M: DepotMode>(case: Case) {
     let mut run = Run::<M>::new(case);
     let needed = Span::secs(case.bytes.into()).divided(case.rate);
-    let allowed = needed.times(2).plus(case.round_trip.times(30));
+    // A member that starts needs up to an election timeout to find the group, however little it lacks.
+    let allowed = needed.times(2).plus(case.round_trip.times(30)).max(Span::millis(150));
     let time = run.catch_up(allowed.times(10).max(Span::secs(10)));
     let percent = run.percent_sent();
     // A primary's turn ends after a minute in any case, and the late member follows the others then.
@@ -210,9 +239,7 @@ fn assert_catches_up<M: DepotMode>(case: Case) {
         "{} members, {case:?}: {percent} % of the bytes, {time:?} of {allowed:?}, {elections} elections, load {load}",
         M::FOUNDERS
     );
-    if std::env::var_os("LOOK").is_none() {
-        assert!(percent <= 130 && time <= allowed && elections == 0);
-    }
+    assert!(percent <= 130 && time <= allowed && elections == 0);
 }
 
 #[test]
@@ -238,13 +265,75 @@ fn a_hybrid_member_gets_entries_once_and_at_the_speed_of_its_link() {
     cases().into_iter().map(lacks_entries).for_each(assert_catches_up::<Hybrid<Depot, TestKeys>>);
 }
 
+/// The other members are near each other, so the group has a short timeout.
+fn assert_far_member_catches_up<M: DepotMode>(lacks_state: bool) {
+    let mut run = Run::<M>::new(Case { rate: GBIT, load: 300, lacks_state, ..cases()[0] });
+    run.case.round_trip = Span::millis(300);
+    run.group.hosts[run.late].link.latency = Span::millis(150);
+    run.group.jitter = Span::ZERO;
+    let longest = Span::secs(20);
+    assert!(run.catch_up(longest) < longest);
+}
+
+#[test]
+fn a_member_catches_up_although_its_round_trip_is_longer_than_the_timeout() {
+    assert_far_member_catches_up::<Raft<Depot>>(true);
+    assert_far_member_catches_up::<Raft<Depot>>(false);
+}
+
+/// How many snapshots a far member installs in ten seconds after its return, while a command comes after each such pause.
+fn snapshots_installed(pause: Span) -> usize {
+    let mut run = Run::<Raft<Depot>>::new(Case { bytes: 100, entries: 512, ..cases()[3] });
+    run.group.client_link.latency = Span::ZERO;
+    run.group.hosts.iter_mut().for_each(|it| it.link.latency = Span::ZERO);
+    run.group.hosts[run.late].link.latency = Span::millis(150);
+    run.group.jitter = Span::ZERO;
+    let load = |run: &mut Run<_>, seconds: u64| {
+        for _ in 0..seconds * 1_000_000 / pause.as_micros() {
+            run.begin(64);
+            run.group.run(pause);
+        }
+    };
+    load(&mut run, 3);
+    run.group.notes = Some(Vec::new());
+    run.group.start(run.late).unwrap();
+    load(&mut run, 10);
+    run.count(|it| matches!(it, Event::Installed { .. }))
+}
+
+/// Each round trip brings more than an eighth of the log.
+#[test]
+fn a_leader_renews_its_snapshot_only_once_for_a_member_that_returns() {
+    let installed = [3_000, 3_500, 4_000, 4_500].map(Span::micros).map(snapshots_installed);
+    assert!(installed.iter().all(|it| (1..=2).contains(it)), "{installed:?}");
+}
+
+#[test]
+fn a_member_that_merges_gets_a_state_once_and_at_the_speed_of_its_link() {
+    cases().into_iter().for_each(assert_catches_up::<Merging<Raft<Depot>>>);
+    cases().into_iter().for_each(assert_catches_up::<Merging<Hybrid<Depot, TestKeys>>>);
+}
+
 fn assert_ends<M: DepotMode>(case: Case) {
     let longest = Span::secs(1_000);
     let mut run = Run::<M>::new(case);
     let time = run.catch_up(longest);
     let percent = run.percent_sent();
     println!("{} members, {case:?}: {percent} % of the bytes, {time:?}", M::FOUNDERS);
-    assert!(time < longest || std::env::var_os("LOOK").is_some());
+    assert!(time < longest);
+}
+
+#[test]
+fn a_state_arrives_although_a_round_trip_to_its_member_outlasts_the_timeout() {
+    fn assert_arrives<M: DepotMode>() {
+        let mut run = Run::<M>::new(Case { rate: GBIT, bytes: 1_000_000, ..cases()[0] });
+        run.group.hosts[run.late].link.latency = Span::millis(200);
+        run.case.round_trip = Span::millis(400);
+        let time = run.catch_up(Span::secs(60));
+        assert!(time < Span::secs(60), "{time:?}");
+    }
+    assert_arrives::<Raft<Depot>>();
+    assert_arrives::<Hybrid<Depot, TestKeys>>();
 }
 
 #[test]
@@ -258,13 +347,37 @@ fn every_transfer_ends_although_datagrams_are_lost_and_overtake_each_other() {
     }
 }
 
+/// The member returns at each stage of the log between two snapshots.
+fn assert_no_snapshot_restarts_it<M: DepotMode>() {
+    for stage in 0..8 {
+        let case = Case { bytes: 500_000, entries: 4_096, ..cases()[0] };
+        let mut run = Run::<M>::new(case);
+        for _ in 0..stage * 230 {
+            assert_eq!(run.group.ask(0, &Request::Normal(vec![])), Ok(Outcome::Done(())));
+        }
+        run.catch_up(Span::secs(30));
+        assert!(run.percent_sent() <= 150, "stage {stage}: {} %", run.percent_sent());
+    }
+}
+
 #[test]
-fn a_leader_says_so_if_the_link_is_too_slow_for_the_load() {
+fn a_snapshot_that_is_due_waits_for_a_member_that_catches_up() {
+    assert_no_snapshot_restarts_it::<Raft<Depot>>();
+    assert_no_snapshot_restarts_it::<Hybrid<Depot, TestKeys>>();
+}
+
+fn assert_says_too_slow<M: DepotMode>() {
     let case = Case { rate: GBIT, load: 2_000, bytes: 2_000_000, entries: 8_192, ..cases()[0] };
-    let mut run = Run::<Raft<Depot>>::new(case);
+    let mut run = Run::<M>::new(case);
     run.group.hosts[run.late].link.rate = Some(MBIT);
     run.catch_up(Span::secs(10));
     assert!(run.count(|it| matches!(it, Event::TooSlow { .. })) > 0);
+}
+
+#[test]
+fn an_event_says_so_if_the_link_is_too_slow_for_the_load() {
+    assert_says_too_slow::<Raft<Depot>>();
+    assert_says_too_slow::<Hybrid<Depot, TestKeys>>();
 }
 
 #[test]
@@ -273,7 +386,7 @@ fn short_chunks_leave_room_for_heartbeats() {
     let config = Group::config(3)
         .with_limits(Limits { entries: 64, runs: 16, batch: 4, chunk: 64, ..SERVER })
         .with_election_timeout(Span::millis(250));
-    let mut group = Group::new(&config, Depot { commands: 0, ballast: 20_000 }, 1).unwrap();
+    let mut group = Group::new(&config, Depot { ballast: 20_000, ..Depot::default() }, 1).unwrap();
     let command = Request::Normal(Vec::new());
     group.ask(0, &command).unwrap();
     let leader = super::leader(&group);

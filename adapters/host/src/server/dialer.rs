@@ -2,7 +2,7 @@
 //!
 //! A link resolves the name, and lets its addresses [race](Race). On each winner it lets the node's handshake decide. If none is accepted, or the
 //! connection is lost, the link drops the frames that wait, pauses, and begins again. The protocol sends again what matters. The pauses grow while
-//! the other node is away, until that connects to this one. A node that is there is asked at a steady pace: the checks for rivals and copies count on that.
+//! the other node is away, until that connects to this one. A node that answers is asked at a steady pace: the checks for rivals and copies count on that.
 
 use super::io::{Bytes, ConnectionId, Dial, Happened, Lane, Report, Told};
 use super::kind::Node;
@@ -167,7 +167,7 @@ struct Link {
     race: Race<ConnectionId>,
     /// The address that the other node has given, if the name does not stand for it.
     given: Option<SocketAddr>,
-    /// Since when no address has taken a connection, and when the last attempt failed.
+    /// Since when no node has answered, and when the last attempt failed.
     failing: Option<(Instant, Instant)>,
     /// When the last attempt began.
     began: Instant,
@@ -175,8 +175,8 @@ struct Link {
     failure: Option<Failure>,
     waiting: Vec<Bytes>,
     waiting_bytes: usize,
-    /// Since when bytes have waited for the socket, and whether further bulk data is dropped.
-    stuck: Option<(Instant, bool)>,
+    /// Whether so many bytes wait for the socket that further bulk data is dropped.
+    is_full: bool,
     /// How long an attempt to connect usually has.
     to_connect: Span,
     /// Whether the usual times have sufficed. Then timeouts suggest a cut, whose end short attempts notice sooner.
@@ -226,19 +226,17 @@ impl Links {
         }
     }
 
-    /// Uses none of the numbers that an earlier run has given. No link may have taken a step yet.
-    pub(super) const fn count_on_from(&mut self, earlier: &Self) {
+    /// Uses none of the numbers that an earlier run has given, and keeps the addresses that it had. No link may have taken a step yet.
+    pub(super) fn go_on_from(&mut self, earlier: &mut Self) {
         self.last = earlier.last;
+        self.names = std::mem::take(&mut earlier.names);
+        self.names.values_mut().for_each(Lookup::expire);
     }
 
     /// Whether bulk data for this link would be dropped.
     pub(super) fn is_full(&self, id: LinkId) -> bool {
         let open = self.all.get(&id).filter(|it| matches!(it.state, State::Open(..)));
-        open.is_none_or(|it| matches!(it.stuck, Some((_, true))))
-    }
-
-    pub(super) fn stuck_since(&self, id: LinkId) -> Option<Instant> {
-        Some(self.all.get(&id)?.stuck?.0)
+        open.is_none_or(|it| it.is_full)
     }
 
     /// How long a step of this link may take now.
@@ -283,7 +281,7 @@ impl Io {
             failure: None,
             waiting: Vec::new(),
             waiting_bytes: 0,
-            stuck: None,
+            is_full: false,
             to_connect: PATIENCE,
             is_near: false,
         };
@@ -308,7 +306,7 @@ impl Io {
     /// The other node has connected to this one, so the link returns to its shortest pause.
     pub(super) fn wake_link(&mut self, id: LinkId) {
         let Some(link) = self.links.all.get_mut(&id) else { return };
-        self.links.names.remove(&link.target.address);
+        self.links.names.get_mut(&link.target.address).into_iter().for_each(Lookup::expire);
         if link.failing.take().is_some() {
             self.after(Span::ZERO);
         }
@@ -368,16 +366,10 @@ impl Io {
         let Some(link) = self.links.all.get_mut(&id) else { return };
         let lookup = self.links.last.advance();
         (link.state, link.began) = (State::Resolving(lookup), self.now.mono);
-        if let Ok(address) = link.target.address.parse() {
-            return self.begin_race(node, id, Ok(vec![address]));
-        }
-        let now = self.now.mono;
-        if let Some(last) = self.links.names.get(&link.target.address).filter(|it| !it.is_due(now))
-        {
-            let found = last
-                .failure()
-                .map_or_else(|| Ok(last.addresses(now)), |it| Err(io::Error::other(it)));
-            return self.begin_race(node, id, found);
+        let last = self.links.names.get(&link.target.address);
+        let is_known = last.is_some_and(|it| !it.is_due(self.now.mono));
+        if is_known || link.target.address.parse::<SocketAddr>().is_ok() {
+            return self.begin_race(node, id);
         }
         let (resolve, name) = (Arc::clone(&self.links.resolve), link.target.address.clone());
         self.run(move || Happened::Resolved(lookup, resolve(&name)));
@@ -397,20 +389,23 @@ impl Io {
         }
         let mut last = self.links.names.remove(&name).unwrap_or_default();
         last.begin(self.now.mono);
-        last.end(self.now.mono, found.as_ref().cloned().map_err(ToString::to_string));
+        last.end(self.now.mono, found.map_err(|it| it.to_string()));
         self.links.names.insert(name, last);
-        self.begin_race(node, id, found);
+        self.begin_race(node, id);
     }
 
-    /// Tries the addresses that the name stands for, and then the one that the other node has given.
-    fn begin_race(&mut self, node: &mut dyn Node, id: LinkId, found: io::Result<Vec<SocketAddr>>) {
+    /// Tries the addresses that the name last stood for, and then the one that the other node has given.
+    fn begin_race(&mut self, node: &mut dyn Node, id: LinkId) {
         let Some(link) = self.links.all.get_mut(&id) else { return };
-        let named = found.as_deref().unwrap_or_default();
-        (link.race, link.given) =
-            (Race::default(), node.given_address(id).filter(|it| !named.contains(it)));
-        link.race.add(named);
+        let last = self.links.names.get(&link.target.address);
+        let mut named = last.map(|it| it.addresses(self.now.mono)).unwrap_or_default();
+        named.extend(link.target.address.parse::<SocketAddr>());
+        let failure = last.and_then(Lookup::failure);
+        link.given = node.given_address(id).filter(|it| failure.is_some() || !named.contains(it));
+        link.race = Race::default();
+        link.race.add(&named);
         link.race.add(link.given.as_slice());
-        link.failure = found.err().map(Failure::Unresolved);
+        link.failure = failure.map(|it| Failure::Unresolved(io::Error::other(it)));
         self.try_next(node, id);
     }
 
@@ -461,7 +456,7 @@ impl Io {
         let Some(pause) = self.links.all.get(&id).map(|it| it.target.pause) else { return };
         let until = self.after(pause);
         let Some(link) = self.links.all.get_mut(&id) else { return };
-        (link.waiting, link.waiting_bytes, link.stuck) = (Vec::new(), 0, None);
+        (link.waiting, link.waiting_bytes, link.is_full) = (Vec::new(), 0, false);
         let now = self.now.mono;
         link.to_connect = PATIENCE;
         link.failing = Some((link.failing.map_or(now, |it| it.0), now));
@@ -493,6 +488,8 @@ impl Io {
             }
             return;
         };
+        // A proxy may accept connections for a node that is away.
+        link.failing = link.failing.filter(|_| !matches!(report, Report::Frames(_)));
         let lost = |error| match error {
             frame::Error::Io(error) => Miss::Lost(error),
             _ => Miss::Lost(ErrorKind::ConnectionReset.into()),
@@ -500,10 +497,10 @@ impl Io {
         let (attempt, stage, is_plain) = match (&mut link.state, &report) {
             (State::Open(_, until), &Report::Stuck { has_advanced, is_full }) => {
                 *until = until.filter(|_| !has_advanced).or(Some(self.now.mono.after(PATIENCE)));
-                return link.stuck = Some((link.stuck.map_or(self.now.mono, |it| it.0), is_full));
+                return link.is_full = is_full;
             }
             (State::Open(_, until), Report::Drained) => {
-                return (*until, link.stuck) = (None, None);
+                return (*until, link.is_full) = (None, false);
             }
             // The other node sends nothing after the handshake.
             (State::Open(..), _) => {
@@ -518,7 +515,6 @@ impl Io {
                 let attempt = Attempt { link: id, connection, address, has_moved };
                 if matches!(report, Report::Connected(_)) {
                     link.state = State::Trying { attempt, stage, is_plain: false, until };
-                    link.failing = None;
                     self.suspend_race(id);
                 }
                 (attempt, stage, false)

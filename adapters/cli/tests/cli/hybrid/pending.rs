@@ -85,14 +85,29 @@ fn a_node_whose_file_has_another_key_for_it_does_not_wait() {
     assert!(await_failure(&mut group, new).contains("the key in this node's folder"));
 }
 
+fn take_addresses(group: &Group, new: u8, old: u8) {
+    let text = group.file(new).to_string().replace(&group.address(new), &group.address(old));
+    let text = text.replace(&group.council_address(new), &group.council_address(old));
+    group.files.write(&format!("node{new}.toml"), &text);
+}
+
+#[test]
+fn the_answer_of_a_successor_at_the_old_address_counts_once() {
+    let mut group = hybrid(4).write();
+    let (new, _) = prepared(&mut group);
+    take_addresses(&group, new, 14);
+    group.start(new);
+    group.await_line(new, " listens on ");
+    let asked = group.decide(&format!("lease list --council node{new}.toml --timeout 3s"));
+    assert!(asked.failed(3).contains("have answered who the members are"));
+}
+
 /// The last of four nodes loses its disk, and a new one takes its addresses. Then the group needs that one.
 fn replace_in_place(mut group: Group, options: &str) {
     let [first, second, _, old] = group.ids()[..] else { panic!("four nodes") };
     let (new, file) = prepared(&mut group);
     group.lose_disk(old);
-    let text = group.file(new).to_string().replace(&group.address(new), &group.address(old));
-    let text = text.replace(&group.council_address(new), &group.council_address(old));
-    group.files.write(&format!("node{new}.toml"), &text);
+    take_addresses(&group, new, old);
     group.start_joining(new, &[first]);
     let replaced = group.operate(&format!("node replace {old} {new} {file}"));
     assert_eq!(replaced.code, Some(0), "{replaced:?}");
@@ -146,4 +161,43 @@ fn mistakes_with_pending_nodes_are_refused_and_a_removal_can_be_repeated() {
     mistype(&group, 14);
     let added = group.operate("node add 14 --config mistyped.toml");
     assert!(added.err.contains("is a member with another key"), "{added:?}");
+}
+
+/// A client asks a pending node first, and has that node's file. Then a later node takes the slot that this file gives the pending one.
+fn follow_beside_a_pending_node(mut group: Group, options: &str) {
+    let first = group.ids()[0];
+    let founders = group.ids();
+    let (pending, _) = prepared(&mut group);
+    mistype(&group, pending);
+    let added = group.operate(&format!("node add {pending} --config mistyped.toml --timeout 15s"));
+    assert!(added.out.contains("pending") || added.err.contains("pending"), "{added:?}");
+    group.start_joining(pending, &[first]);
+    group.await_line(pending, " waits to be");
+    let is_served = |group: &Group| {
+        group.ask_at(&[pending, first], &format!("lease list {options}")).done();
+        group.ask_at(&[pending, first], &format!("members {options}")).done();
+        group.decide(&format!("lease list --council node{pending}.toml {options}")).done();
+    };
+    is_served(&group);
+
+    let new = group.add();
+    group.write_file(new, &[founders.as_slice(), &[new]].concat());
+    group.start_joining(new, &[pending, first]);
+    let old = founders[3];
+    let replaced = group.operate(&format!("node replace {old} {new} --config node{new}.toml"));
+    assert_eq!(replaced.code, Some(0), "{replaced:?}");
+    group.kill(old);
+    is_served(&group);
+}
+
+#[test]
+fn a_client_that_knows_a_pending_node_follows_a_replacement() {
+    follow_beside_a_pending_node(raised(hybrid(4)), "");
+}
+
+#[test]
+fn a_client_that_knows_a_pending_node_follows_a_replacement_in_a_cluster() {
+    let group = raised(launch(Kind::HybridCluster, 4));
+    assert_eq!(group.operate("group create 1").code, Some(0));
+    follow_beside_a_pending_node(group, "--group 1");
 }
