@@ -45,7 +45,7 @@ impl Questions {
         match &mut self.0 {
             Some(retry) => retry.repeat(now),
             None => {
-                self.0.insert(Retry::between(config.resend, config.timeout.divided(2))).begin(now)
+                self.0.insert(Retry::between(config.resend, config.timeout.divided(2))).begin(now);
             }
         }
     }
