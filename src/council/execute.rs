@@ -120,10 +120,7 @@ impl<S: StateMachine> Council<S> {
                     return false;
                 }
                 self.answers.remember(client, Answer { sequence, at: self.at, response });
-                // An answer names its request, and the host no longer knows the names in the backlog.
-                if earlier.is_none() {
-                    out.push(Output::Reply { client });
-                }
+                out.push(Output::Reply { client });
             }
         }
         self.executed = index;

@@ -2,6 +2,8 @@
 //! project that this code could have had. The comment above such a test cites the bug.
 
 mod client;
+#[cfg(feature = "alloc")]
+mod council;
 mod errors;
 mod gossip;
 #[cfg(feature = "alloc")]

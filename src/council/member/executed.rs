@@ -81,8 +81,14 @@ impl Executed {
         let mut known = core::mem::take(&mut self.clients);
         for (client, last) in state {
             let history = known.get_mut(&client).map(core::mem::take).filter(|it| it.last == last);
-            let unnamed = History { last, since: last, ..History::default() };
-            let _ = self.clients.insert(client, history.unwrap_or(unnamed));
+            let _ = self.clients.insert(client, history.unwrap_or(History::unnamed(last)));
+        }
+    }
+
+    /// Adopts the number of a client's last request. The backlog has no names, so nothing is [pushed](Self::push) for its requests.
+    pub(super) fn follow_client(&mut self, client: ClientId, last: u64) {
+        if self.last(client) != last {
+            let _ = self.clients.insert(client, History::unnamed(last));
         }
     }
 
@@ -137,6 +143,10 @@ impl Executed {
 }
 
 impl History {
+    fn unnamed(last: u64) -> Self {
+        Self { last, since: last, ..Self::default() }
+    }
+
     fn save(&mut self, client: ClientId) -> Option<LastRequest> {
         self.is_unsaved = false;
         Some(LastRequest { client, sequence: self.last, name: self.name? })

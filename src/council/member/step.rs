@@ -95,6 +95,9 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             match *output {
                 Output::Pbft(output) => self.perform(output, host),
                 Output::Reply { client } => {
+                    if let Some(last) = self.council.answer(client) {
+                        self.executed.follow_client(client, last.sequence);
+                    }
                     // Without the name of the request, the client could take this for the answer to another one.
                     if let Some(name) = self.executed.name_of_last(client) {
                         host.answer(&self.council, client, name);
