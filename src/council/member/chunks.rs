@@ -143,6 +143,10 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     ) {
         let Some((_, state)) = self.states.get(&checkpoint.index) else { return };
         let Some(served) = self.served.or_insert(to, Served::none_at(now)) else { return };
+        // A correct member never returns to an older state. Each change would begin a stream anew, so a liar could get states without end.
+        if served.takes_offsets && served.state.is_some_and(|(last, _)| last > checkpoint.index) {
+            return;
+        }
         served.state = Some((checkpoint.index, now));
         served.takes_offsets = true;
         let length = (state.len() as u64).to_le_bytes();

@@ -3,8 +3,9 @@
 mod host;
 mod world;
 
-use host::{Order, Said};
-use quorate::id::{Index, Members, Slot, View};
+use host::{BALLAST, Mail, Order, Said};
+use quorate::id::{Digest, Index, Members, Slot, View};
+use quorate::pbft::Checkpoint;
 use quorate::time::Span;
 use world::World;
 
@@ -100,4 +101,35 @@ fn no_request_of_the_backlog_is_called_void() {
     let world = &mut after_backlog();
     world.order(ANN, [4]);
     assert_eq!(world.ask(LATE, Order { client: ANN, sequence: 2 }), Some(Said::Unknown));
+}
+
+/// The bytes that the first member sends at this moment, if the late one confirms each chunk of this state at once.
+fn drain(world: &mut World, state: Checkpoint) -> usize {
+    let now = world.now();
+    let source = &mut world.nodes[0];
+    let mut sent = 0_usize;
+    loop {
+        let index = state.index.number().to_le_bytes();
+        let offset = (sent as u64).to_le_bytes();
+        let name = [b"statebyt", &index[..], &state.state.bytes()[..8], &offset].concat();
+        source.take(now, Slot::new(3), Mail::NeedPayload(Digest::new(name.try_into().unwrap())));
+        if source.desk.outbox.is_empty() {
+            return sent;
+        }
+        for (_, mail) in source.desk.outbox.drain(..) {
+            let Mail::Payload(_, bytes) = mail else { panic!("no chunk") };
+            sent += bytes.len() - size_of::<u64>();
+        }
+    }
+}
+
+#[test]
+fn a_liar_that_asks_for_two_states_in_turn_gets_each_only_once() {
+    let world = &mut World::new();
+    let states = [1..=4, 5..=8].map(|numbers| {
+        world.order(BOB, numbers);
+        world.council(0).pbft().stable().checkpoint
+    });
+    let sent: usize = states.iter().cycle().take(200).map(|it| drain(world, *it)).sum();
+    assert_eq!(sent / BALLAST, 2);
 }
