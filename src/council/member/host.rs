@@ -167,6 +167,11 @@ pub trait Host<S: StateMachine, P: Clone, Q> {
 
     /// Whether the request with this number can have no effect any more, so that no member orders it.
     fn is_outdated(&self, state: &S, client: ClientId, sequence: u64) -> bool;
+    /// Whether a primary puts no other request before one of this client in a batch. That one could end the council, and the rest of the
+    /// batch would be executed on the state of the next.
+    fn begins_batch(&self, _: ClientId) -> bool {
+        false
+    }
     /// As [`Witness::has_voted`](super::Witness::has_voted).
     fn has_voted(&self, member: Slot) -> bool;
     /// The window now begins at this position.

@@ -150,7 +150,8 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
                 continue;
             };
             length = length.saturating_add(it.weight());
-            if length > self.sizes.payload || signed.push(it).is_err() {
+            let must_wait = !requests.is_empty() && host.begins_batch(request.client);
+            if must_wait || length > self.sizes.payload || signed.push(it).is_err() {
                 break;
             }
             let _ = requests.push(request.clone());

@@ -13,8 +13,8 @@ use crate::codec::{Codec, Malformed, decode_all};
 use crate::council::Council;
 use crate::council::member::{Decoded, Host, Packet, Part, Record, Witness};
 use crate::event::Event;
-use crate::group::Decree;
 use crate::group::wiring::Governing;
+use crate::group::{Decree, OPERATOR};
 use crate::id::{ClientId, Digest, Members, Slot};
 use crate::limits::FRAME;
 use crate::member::encoded::Command;
@@ -181,6 +181,11 @@ impl<K: Keys> Host<Constitution<K>, K::Proof, SignedDecree<K::Proof>> for Counci
 
     fn overflowed(&mut self) {
         self.cx.has_halted = true;
+    }
+
+    /// A roll call has counted the members of this council.
+    fn begins_batch(&self, client: ClientId) -> bool {
+        client == OPERATOR
     }
 
     fn has_voted(&self, member: Slot) -> bool {

@@ -2,11 +2,12 @@
 
 use super::*;
 use quorate::__private::sandbox::{Disk, Route};
+use quorate::codec::Codec;
 use quorate::event::Ignored;
 use quorate::group::Answer;
-use quorate::id::NodeId;
+use quorate::id::{Incarnation, NodeId};
 use quorate::member::client::{Input, Refusal};
-use quorate::member::{Config, Keys, PublicKey};
+use quorate::member::{Bytes, Config, Keys, PublicKey};
 use quorate::rules::Policy;
 
 type Group = Sandbox<Full>;
@@ -212,6 +213,45 @@ fn a_roll_call_during_one_change_admits_no_second_one_that_stops_the_group() {
         group.run(Span::secs(5));
         assert_eq!(nodes(group).voters.len(), 5, "after {pause} ms");
     }
+}
+
+/// Whether a frame is a whole vote, checkpoint or status of the council.
+fn is_vote(mut frame: &[u8]) -> bool {
+    <(u64, u8)>::decode(&mut frame).unwrap();
+    <(Incarnation, u64, u64)>::decode(&mut frame).unwrap();
+    matches!(frame, [0, 8, _, _, _, _, 0, ..])
+}
+
+/// Runs for this time, and takes the votes for this host out of the network.
+fn delay_votes(group: &mut Group, to: usize, time: Span) -> Vec<(Route, Bytes)> {
+    let end = group.now.mono.after(time);
+    let mut delayed = Vec::new();
+    while group.now.mono < end {
+        group.flights.retain(|_, (route, bytes)| {
+            let is_delayed = matches!(*route, Route::Frame(_, it) if it == to) && is_vote(bytes);
+            delayed.extend(is_delayed.then(|| (*route, bytes.clone())));
+            !is_delayed
+        });
+        if !group.take_turn() {
+            group.next_moment(end);
+        }
+    }
+    delayed
+}
+
+#[test]
+fn a_primary_that_has_not_executed_one_change_admits_no_second_one_that_stops_the_group() {
+    let group = &mut working(&config(7).with_upgrades(Policy::Keep), 1);
+    let primary = member(group, 0).primary().unwrap().number() as usize - 1;
+    group.users[0] = group.new_user(OPERATOR).unwrap();
+    begin(group, OPERATOR, &add(5));
+    let mut delayed = delay_votes(group, primary, Span::millis(30));
+    begin(group, 0, &add(6));
+    delayed.extend(delay_votes(group, primary, Span::millis(20)));
+    delayed.iter().for_each(|(route, bytes)| group.send(*route, bytes, group.now.mono));
+    group.run(Span::secs(15));
+    assert_nodes(group, &[1, 2, 3, 4, 5], &[]);
+    assert_serves(group);
 }
 
 #[test]
