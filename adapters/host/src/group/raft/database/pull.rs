@@ -74,6 +74,11 @@ impl Pull {
         Some(request)
     }
 
+    /// The sender may have started again with an earlier release, which ignores ranges. It answers this request with `Gone`.
+    pub(super) fn for_earlier_release(&self) -> Option<Message> {
+        self.window.map(|_| Message::Pull { file: self.file, nth: self.arrived / self.chunk })
+    }
+
     /// Takes a message. Returns its bytes that follow those which have arrived.
     pub(super) fn take<'a>(&mut self, message: Message, bytes: &'a [u8]) -> Option<&'a [u8]> {
         let length = bytes.len() as u64;

@@ -112,6 +112,7 @@ impl Receiver {
             }
             (Message::Gone(file), Stage::Pulls(pull)) if file == pull.file && !pull.is_whole => {
                 it.stage = Stage::Asks;
+                it.takes_ranges = false;
                 self.chunks.clear();
             }
             (Message::Wait | Message::Paced, _) => {
@@ -258,6 +259,7 @@ impl Receiver {
         if may_fetch {
             if is_late && let Some(probe) = pull.probe() {
                 orders.send(it.from, probe);
+                pull.for_earlier_release().into_iter().for_each(|next| orders.send(it.from, next));
                 it.retry.repeat(now);
             }
             std::iter::from_fn(|| pull.next(now)).for_each(|next| orders.send(it.from, next));

@@ -68,6 +68,8 @@ struct Download {
     sent: Option<(u64, Instant)>,
     /// How many bytes it certainly has.
     has: u64,
+    /// Whether it has asked for a range. Its requests for whole chunks are then meant for an earlier release.
+    takes_ranges: bool,
 }
 
 pub(super) struct Sender {
@@ -150,6 +152,7 @@ impl Sender {
                         pulls: VecDeque::new(),
                         sent: None,
                         has: 0,
+                        takes_ranges: false,
                     },
                 );
                 orders.send(from, Message::TakesRanges);
@@ -180,6 +183,10 @@ impl Sender {
         let Some(it) = asking.filter(|it| it.file == Some(file) && is_there) else {
             return Some(Message::Gone(file));
         };
+        if it.takes_ranges && piece.nth.is_some() {
+            return None;
+        }
+        it.takes_ranges = piece.nth.is_none();
         if it.is_coming(now, piece.offset) {
             it.heard = now;
             return Some(if it.ready(&self.files).is_some() {
@@ -207,6 +214,7 @@ impl Sender {
             pulls: [Piece::numbered(0, self.chunk)].into(),
             sent: None,
             has: 0,
+            takes_ranges: false,
         };
         let replaced = self.askers.insert(asker, asking).map(|it| it.pulls).unwrap_or_default();
         self.failed.extend(replaced.into_iter().filter_map(|it| Some((connection, it.nth?))));
