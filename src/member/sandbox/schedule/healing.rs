@@ -128,14 +128,16 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         })
     }
 
-    /// Every member gets what any has applied now. Meanwhile the clients of a group with slow links go on.
+    /// Every member gets what any has applied now. Meanwhile the clients of a group with slow links go on, as fast as they can. They pause
+    /// once a member reports that this is too much for a link, as the manual says.
     fn require_catching_up(&mut self) -> Result<(), Finding> {
         if self.has(Family::SlowLinks) {
             let goal = self.correct().flatten().map(|it| it.applied().entry.index).max();
+            self.watch.is_too_slow = false;
             self.require("a member does not catch up while the group is in use", &|it| {
                 let user =
                     it.group.rng.below(const { 4 * OPERATOR as u64 }).try_into().unwrap_or(0);
-                if user < OPERATOR {
+                if user < OPERATOR && !it.watch.is_too_slow {
                     it.command(user, Purpose::Any, 0, Request::Normal)?;
                 }
                 Ok(it.correct().all(|it| it.map(|it| it.applied().entry.index) >= goal))

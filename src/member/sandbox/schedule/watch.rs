@@ -1,6 +1,7 @@
 //! What a [schedule](super::Schedule) sees, and the guarantees that hold for any state machine.
 
 use super::super::Setting;
+use crate::event::Event;
 use crate::id::NodeId;
 use crate::member::client::{Outcome, Request};
 use crate::member::{Output, RecoverError, State, Status};
@@ -97,6 +98,8 @@ pub struct Watch {
     outdated: BTreeSet<NodeId>,
     dismissed: BTreeSet<NodeId>,
     ticks: BTreeMap<NodeId, u32>,
+    /// Whether a correct member has reported that a link is too slow for the load.
+    pub(super) is_too_slow: bool,
 }
 
 impl Watch {
@@ -134,6 +137,7 @@ impl Watch {
             _ if self.faulty.contains(&node) => {}
             Note::Started(Err(_)) | Note::Output(Output::Status(Status::Stopped(_)))
                 if self.outdated.contains(&node) => {}
+            Note::Output(Output::Event(Event::TooSlow { .. })) => self.is_too_slow = true,
             Note::Started(Err(error)) => return fail("M6", &format!("cannot start: {error}")),
             Note::Output(Output::Status(Status::Stopped(why))) => {
                 return fail("M6", &format!("stops: {why:?}"));
