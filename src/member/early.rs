@@ -9,7 +9,7 @@ use crate::bounded::List;
 use crate::codec::Malformed;
 use crate::event::{Event, Ignored};
 use crate::id::{Index, NodeId, Slot};
-use crate::limits::{FRAME, by_backend};
+use crate::limits::{FRAME, IS_INLINE, by_backend};
 use crate::raft::{Message, Raft};
 use crate::time::Instant;
 
@@ -31,7 +31,7 @@ pub(super) enum Order {
 impl Context<'_> {
     /// Whether the present message is held back, because its entries follow one that the member has not reached.
     pub(super) fn holds_back(&mut self, after: Index, reached: Index) -> bool {
-        let waits = MESSAGES > 0 && self.order == Order::MayWait && after > reached;
+        let waits = !IS_INLINE && self.order == Order::MayWait && after > reached;
         if waits {
             self.order = Order::WaitsFor(after);
         }
@@ -75,7 +75,7 @@ impl Early {
         bytes: &[u8],
         cx: &mut Context<'_>,
     ) -> Result<(), Malformed> {
-        let has_room = !self.0.is_full() && bytes.len() <= LONGEST;
+        let has_room = !self.0.is_full() && (..=LONGEST).contains(&bytes.len());
         cx.order = if has_room { Order::MayWait } else { Order::MustTake };
         mode.hear((from, run), bytes, cx)?;
         if let Order::WaitsFor(after) = cx.order
