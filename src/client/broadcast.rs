@@ -36,7 +36,7 @@ pub struct Config {
     /// request of this client, including those before a restart.
     pub first: u64,
     /// The shortest wait before a retransmission. The client waits longer after each one, and if its last requests have taken longer: at
-    /// most for an eighth of `give_up`.
+    /// most 16 times as long, and at most for an eighth of `give_up`.
     pub resend: Span,
     /// The timeout for a request, including all retransmissions. It should be longer than a few
     /// view changes take.
@@ -151,9 +151,19 @@ pub(crate) const fn retry(resend: Span, give_up: Span) -> Retry {
     Retry::between(resend, longest_wait(resend, give_up))
 }
 
+/// A wait grows to at most so many times the shortest. So a client with a long timeout notices soon that an outage has ended.
+const GROWTH: u64 = 16;
+
 const fn longest_wait(resend: Span, give_up: Span) -> Span {
     let share = give_up.divided(8);
-    if share.as_micros() > resend.as_micros() { share } else { resend }
+    let grown = resend.times(GROWTH);
+    if share.as_micros() > grown.as_micros() {
+        grown
+    } else if share.as_micros() > resend.as_micros() {
+        share
+    } else {
+        resend
+    }
 }
 
 impl<W, R> Client<W, R> {

@@ -9,6 +9,7 @@ mod files;
 mod founding;
 mod fuzz;
 mod hybrid;
+mod late_clients;
 mod leases;
 mod links;
 mod load;

@@ -1,0 +1,33 @@
+//! Clients that have waited for long: for a group without a quorum, or for their own host.
+
+use super::*;
+use quorate::__private::sandbox::{Route, User, client_id};
+use quorate::member::Client;
+
+/// Cuts the routes from a user to all hosts.
+fn cut_off(group: &mut Sandbox<Full>, user: usize) {
+    let hosts = 0..group.hosts.len();
+    group.cuts.extend(hosts.map(|it| Route::Request(user, it)));
+}
+
+#[test]
+fn a_client_with_a_long_timeout_is_served_soon_after_an_outage() {
+    let timeout = Span::millis(150);
+    let config = Sandbox::<Full>::config(4).with_election_timeout(timeout);
+    let group = &mut started(&config, 1);
+    let id = client_id(0);
+    let client = Client::new(&config, 1).unwrap().with_timeout(Span::secs(3_600));
+    group.users[0] = User::new(client.with_keys(id, TestKeys::of(id.number()).unwrap()).unwrap());
+    let request = &Request::Critical(Command::Stock(1));
+    assert_eq!(group.ask(0, request), Ok(Outcome::Done(1)));
+    // The second request begins with the wait that the first one has reached.
+    for outage in [Span::secs(100), Span::millis(10)] {
+        cut_off(group, 0);
+        begin(group, 0, request);
+        group.run(outage);
+        group.cuts.clear();
+        let has_ended = |it: &Sandbox<Full>| it.users[0].outcome.is_some();
+        assert!(group.run_until(timeout.times(21), has_ended), "after {outage:?}");
+        assert!(matches!(group.users[0].outcome.take(), Some(Outcome::Done(_))));
+    }
+}
