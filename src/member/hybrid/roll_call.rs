@@ -18,7 +18,8 @@ use crate::member::{Keys, Node, PublicKey, State};
 use crate::quorum;
 use crate::time::Instant;
 
-/// After so many election timeouts without a quorum, a member refuses the change.
+/// A member refuses the change after so many election timeouts and so many calls without a quorum. It calls only when the client repeats
+/// its request, which a client that has backed off does rarely.
 const PATIENCE: u64 = 4;
 
 /// The members after a change that is in force at once.
@@ -37,6 +38,7 @@ pub(super) struct RollCall<P> {
     next: Prospect,
     answered: Members,
     until: Instant,
+    calls: u8,
 }
 
 /// What a roll call has shown so far.
@@ -87,6 +89,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             next,
             answered: Members::only(self.host.ring.me),
             until: cx.now.mono.after(cx.own.config.timeout.times(PATIENCE)),
+            calls: 0,
         });
         if call.has_quorum() {
             self.generations.roll_call = None;
@@ -94,7 +97,9 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         }
         let silent = next.members.shared(nodes.charter().members()).minus(call.answered);
         nodes.tell(silent, Topic::MayLeave(0), cx);
-        if cx.now.mono < call.until { Attendance::Unknown } else { Attendance::Lacking }
+        let is_patient = cx.now.mono < call.until || u64::from(call.calls) < PATIENCE;
+        call.calls = call.calls.saturating_add(1);
+        if is_patient { Attendance::Unknown } else { Attendance::Lacking }
     }
 
     /// Counts the answer of a member, or with `None` that of the new node. Takes the request once a quorum has answered.

@@ -2,7 +2,9 @@
 
 use super::*;
 use quorate::__private::sandbox::{Route, User, client_id};
+use quorate::id::NodeId;
 use quorate::member::Client;
+use quorate::member::client::Refusal;
 
 /// Cuts the routes from a user to all hosts.
 fn cut_off(group: &mut Sandbox<Full>, user: usize) {
@@ -30,4 +32,23 @@ fn a_client_with_a_long_timeout_is_served_soon_after_an_outage() {
         assert!(group.run_until(timeout.times(21), has_ended), "after {outage:?}");
         assert!(matches!(group.users[0].outcome.take(), Some(Outcome::Done(_))));
     }
+}
+
+#[test]
+fn one_lost_roll_call_refuses_no_change_of_a_client_that_repeats_rarely() {
+    let config = Sandbox::<Full>::config(5).with_election_timeout(Span::millis(150));
+    let group = &mut started(&config, 1);
+    let removal = &Request::Remove(NodeId::new(5));
+    assert_eq!(stock(group, 1), Outcome::Done(1));
+    group.run(Span::secs(2));
+    cut_off(group, OPERATOR);
+    assert_eq!(group.ask(OPERATOR, removal), Ok(Outcome::Refused(Refusal::Unavailable)));
+    group.cuts.clear();
+
+    group.cuts.extend((0..5).flat_map(|from| (0..5).map(move |to| Route::Frame(from, to))));
+    begin(group, OPERATOR, removal);
+    group.run(Span::millis(20));
+    group.cuts.clear();
+    group.run(Span::secs(10));
+    assert_eq!(group.users[OPERATOR].outcome, Some(Outcome::Changed));
 }
