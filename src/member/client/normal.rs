@@ -272,6 +272,7 @@ impl<R: Codec> Normal<R> {
     }
 
     /// Sends the attempt that waits for a ticket. A late ticket counts, although the client has asked another member since.
+    /// After the timeout no ticket counts, because the request may end as refused in this very step.
     fn use_ticket(
         &mut self,
         place: u8,
@@ -280,8 +281,9 @@ impl<R: Codec> Normal<R> {
         members: &[u8],
         cx: &mut Context<'_, R>,
     ) {
-        let Some(sent) = self.sent.filter(|it| it.stage == Stage::Knocking) else { return };
         let now = cx.now.mono;
+        let is_waiting = |it: &Sent| it.stage == Stage::Knocking && now < self.gives_up_at;
+        let Some(sent) = self.sent.filter(is_waiting) else { return };
         self.ticket = Some((place, ticket, now.after(FRESH)));
         self.asks_again_at = now.after(LONGEST_USE);
         self.machine.note_departure(now, place);

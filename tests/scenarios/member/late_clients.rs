@@ -1,10 +1,11 @@
 //! Clients that have waited for long: for a group without a quorum, or for their own host.
 
 use super::*;
-use quorate::__private::sandbox::{Route, User, client_id};
+use quorate::__private::sandbox::{Disk, Route, User, client_id};
+use quorate::Machine;
 use quorate::id::NodeId;
 use quorate::member::Client;
-use quorate::member::client::Refusal;
+use quorate::member::client::{Input, Output, Refusal};
 
 /// Cuts the routes from a user to all hosts.
 fn cut_off(group: &mut Sandbox<Full>, user: usize) {
@@ -51,4 +52,30 @@ fn one_lost_roll_call_refuses_no_change_of_a_client_that_repeats_rarely() {
     group.cuts.clear();
     group.run(Span::secs(10));
     assert_eq!(group.users[OPERATOR].outcome, Some(Outcome::Changed));
+}
+
+/// The ticket names members that the client does not know, and says that its member would apply the command at once.
+#[test]
+fn a_ticket_that_is_read_after_the_timeout_sends_no_command() {
+    let group = &mut founded::<Merging<Plain>>(3, 1);
+    group.add_host(NodeId::new(4), Disk::default()).unwrap();
+    group.run(Span::secs(10));
+    group.hosts[0].sides = 2;
+    group.run(Span::secs(15));
+    let first = Sandbox::<Merging<Plain>>::node(1);
+    let config = group.config.clone().with_contacts([first]);
+    let idle = Client::new(&config, 7).unwrap();
+    group.users[0] = User::new(idle.clone());
+    begin(group, 0, &Request::Anyway(Command::Like("late".into())));
+    let mut sleeper = core::mem::replace(&mut group.users[0].client, idle);
+    let ticket = |it: &Sandbox<_>| {
+        it.flights.values().find(|it| it.0 == Route::Answer(0, 0)).map(|it| it.1.clone())
+    };
+    assert!(group.run_until(Span::secs(1), |it| ticket(it).is_some()));
+    let bytes = &ticket(group).unwrap();
+    group.run(Span::secs(30));
+
+    let from = group.node_at(0);
+    let outputs = sleeper.step_vec(group.now, Input::Answer { from, bytes }).unwrap();
+    assert_eq!(outputs, [Output::Done(Outcome::Refused(Refusal::Unavailable))]);
 }
