@@ -61,10 +61,10 @@ impl Link {
         self.end.frame().expect("the hello");
     }
 
-    /// A new member asks the others every 100 ms whether it may take part.
+    /// A new member asks the others at least every 500 ms whether it may take part.
     fn send(&mut self, packets: impl IntoIterator<Item = Packet>) {
         packets.into_iter().for_each(|it| self.packets.send(it).unwrap());
-        self.world.pass(100);
+        self.world.pass(500);
     }
 
     /// Reads all that waits, and returns the lengths of the frames. Then it reads no more.

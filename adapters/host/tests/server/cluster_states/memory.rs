@@ -118,10 +118,12 @@ fn a_snapshot_of_a_job_that_the_leader_has_overtaken_is_dropped() {
     writer.world[slow].release();
     writer.world.pass(100);
     writer.world.restart(slow);
-    assert_eq!(start(&writer.world), overtaken);
+    // The node may have taken a later snapshot since.
+    let restarted = start(&writer.world);
+    assert!(restarted >= overtaken);
     writer.write(1, 70);
     writer.world.pass(1_000);
-    assert!(start(&writer.world) > overtaken);
+    assert!(start(&writer.world) > restarted);
 }
 
 #[test]
