@@ -10,6 +10,7 @@ use crate::group::raft::driver::BESIDE;
 use crate::service::Service;
 use crate::wire::frame::{self, Error, Kind};
 use crate::wire::protocol::{MemberMessage, Outgoing, Request};
+use quorate::__private::pace::Window;
 use quorate::id::GroupId;
 use quorate::membership::detector;
 use quorate::replica::Entry;
@@ -62,6 +63,15 @@ impl Frames {
         }
         self.frame.extend_from_slice(item);
         if self.frame.len() > FULL {
+            self.seal();
+        }
+    }
+
+    /// Appends an item that may be a piece of a window. A frame is read only when it is whole. So several pieces in one frame would leave
+    /// the link idle for a round trip.
+    pub(super) fn push_piece(&mut self, item: &[u8]) {
+        self.push(item);
+        if item.len() >= Window::SHORT as usize {
             self.seal();
         }
     }

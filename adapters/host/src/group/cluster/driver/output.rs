@@ -177,7 +177,7 @@ impl<S: Service> Driver<S> {
             match errand {
                 Errand::Send { to, bytes } => {
                     let to = self.node.node_in(group, to).and_then(|it| self.frames.get_mut(&it));
-                    to.into_iter().for_each(|it| it.push(&wrap(&bytes)));
+                    to.into_iter().for_each(|it| it.push_piece(&wrap(&bytes)));
                 }
                 Errand::Reply { connection, number, body } => {
                     reply_with(group, (connection, number), body, io)
