@@ -1,8 +1,9 @@
 //! The normal commands and the reads that wait for the replica.
 //!
 //! A leader takes only so many commands into its log at once as the group commits without delay. Otherwise one long write or a full link
-//! would hold its heartbeats back. The other commands wait here, which costs less than to refuse them and to hear them again. Their clients
-//! are told, so they do not repeat them.
+//! would hold its heartbeats back. The other commands wait here, which costs less than to refuse them and to hear them again. The leader
+//! tells a client whose command has waited for an election timeout, so the client does not repeat it. It tells none earlier, because a client
+//! that was told is slow to notice the leader's crash.
 
 use super::encoded::{Command, Encoded};
 use super::growth::Trials;
@@ -33,6 +34,8 @@ pub(super) struct Waiting {
     held: List<Request<Command>, { MOST.batch }>,
     callers: List<Waiter, { MOST.batch }>,
     arrivals: List<Instant, { MOST.batch }>,
+    /// How many of the first have clients that were told to wait.
+    told: usize,
     /// Whether the replica is taking the first of them.
     is_submitting: bool,
     logged: Ring<(Index, Waiter), { MOST.entries }>,
@@ -58,6 +61,12 @@ impl Waiting {
     fn room(&self) -> usize {
         self.most_logged().saturating_sub(self.logged.len())
     }
+
+    fn forget_first(&mut self, count: usize) {
+        self.callers.drop_front(count);
+        self.arrivals.drop_front(count);
+        self.told = self.told.saturating_sub(count);
+    }
 }
 
 impl Context<'_> {
@@ -74,8 +83,18 @@ impl Context<'_> {
             || self.waiting.arrivals.push(self.now.mono).is_err()
         {
             self.reply(from, Reply::Busy);
-        } else if self.waiting.held.len() > self.waiting.most_logged() {
-            self.reply(from, Reply::Crowded);
+        }
+    }
+
+    /// Tells the clients that would soon repeat their requests to wait.
+    fn announce_delay(&mut self) {
+        while self.waiting.held.len() > self.waiting.most_logged()
+            && let Some(&(to, ..)) = self.waiting.callers.get(self.waiting.told)
+            && let Some(&arrival) = self.waiting.arrivals.get(self.waiting.told)
+            && self.now.mono.since(arrival) >= self.own.config.timeout
+        {
+            self.waiting.told = self.waiting.told.saturating_add(1);
+            self.reply(to, Reply::Crowded);
         }
     }
 
@@ -86,8 +105,7 @@ impl Context<'_> {
         if count > 0 {
             self.refuse_first(count, Reply::Busy);
             self.waiting.held.drop_front(count);
-            self.waiting.callers.drop_front(count);
-            self.waiting.arrivals.drop_front(count);
+            self.waiting.forget_first(count);
         }
     }
 
@@ -104,6 +122,7 @@ impl Context<'_> {
             || self.waiting.room() == 0
             || (self.journal.is_syncing() && mode.replica().raft().leads())
         {
+            self.announce_delay();
             return false;
         }
         let mut held = core::mem::take(&mut self.waiting.held);
@@ -125,8 +144,7 @@ impl Context<'_> {
                 self.refuse_first(count, reply);
             }
             self.waiting.is_submitting = false;
-            self.waiting.callers.drop_front(count);
-            self.waiting.arrivals.drop_front(count);
+            self.waiting.forget_first(count);
             held.drop_front(count);
         }
         self.waiting.held = held;

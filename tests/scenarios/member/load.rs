@@ -199,6 +199,30 @@ fn a_client_finds_the_next_leader_soon() {
     }
 }
 
+/// More clients ask at once than the leader takes into its log, and the leader crashes before it answers.
+#[test]
+fn a_crowd_finds_the_next_leader_soon() {
+    let time = |seed| {
+        let group = &mut group_with(300, Span::millis(150), seed);
+        for user in 0..group.users.len() {
+            assert_eq!(group.ask(user, &NOTHING), Ok(Outcome::Done(0)));
+        }
+        let leader = group.members().next().unwrap().leader().unwrap().number() as usize - 1;
+        group.hosts.iter_mut().for_each(|it| it.link.latency = Span::millis(5));
+        for user in 0..group.users.len() {
+            group.step_user(user, Input::Ask(&NOTHING)).unwrap();
+        }
+        group.run(Span::millis(15));
+        group.crash(leader);
+        let began = group.now.mono;
+        let is_done = |it: &User<_>| it.outcome == Some(Outcome::Done(0));
+        assert!(group.run_until(Span::secs(10), |it| it.users.iter().all(is_done)));
+        group.now.mono.since(began).as_millis()
+    };
+    let times = [1, 2, 3].map(time);
+    assert!(times.iter().all(|it| *it <= 1_200), "{times:?} ms");
+}
+
 /// Lets a client take a step. Returns what it sends to the first member.
 fn sent_to_first(group: &mut Group, input: Input<'_, Command>) -> member::Bytes {
     let outputs = group.users[0].client.clone().step_vec(group.now, input.clone()).unwrap();
