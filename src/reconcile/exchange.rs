@@ -11,6 +11,9 @@ use crate::machine::Outbox;
 use crate::pace::Retry;
 use crate::time::{Instant, Span};
 
+/// How many parts a peer gets again without a wait: at first, and after each part that has arrived before the peer asked again.
+const PROMPT_REPETITIONS: u8 = 8;
+
 /// How replicas exchange a document.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[non_exhaustive]
@@ -100,27 +103,51 @@ struct Peer {
     /// The digest of the question for which it has got its last part, and when it may get that part again.
     served: Option<u64>,
     retry: Retry,
+    /// Whether it has repeated that question.
+    has_asked_again: bool,
+    /// Whether its last part was a repetition.
+    has_lost_part: bool,
+    /// How many repeated questions still count as proof of a loss.
+    prompt_repetitions: u8,
 }
 
 impl Peer {
-    /// Whether to answer this question with a part. A repeated question may have crossed the part, so it gets another one only when that
-    /// is overdue (rule 6).
+    /// Whether to answer this question with a part. On a slow link a repeated question may have crossed the part, so it gets another one
+    /// only when that is overdue (rule 6).
     fn may_get_part(&mut self, now: Instant, question: u64) -> bool {
         let is_repeated = self.served.replace(question) == Some(question);
+        self.has_asked_again = is_repeated;
         if !is_repeated {
             self.retry.begin(now);
+        } else if let Some(left) = self.prompt_repetitions.checked_sub(1) {
+            self.prompt_repetitions = left;
+            self.retry.repeat(now);
+            self.retry.end_back_off();
         } else if now >= self.retry.due() {
             self.retry.repeat(now);
         } else {
             return false;
         }
+        self.has_lost_part = is_repeated;
         true
+    }
+
+    /// How long its next part may be. A part is lost with any of its frames (rule 7).
+    const fn part_bytes(&self, config: &Config) -> usize {
+        if self.served.is_some() || self.has_lost_part {
+            config.bytes.div_ceil(2)
+        } else {
+            config.bytes
+        }
     }
 
     /// Another question than the last one shows that the part has arrived.
     fn note_question(&mut self, now: Instant, question: u64) {
         if self.served.take_if(|it| *it != question).is_some() {
             self.retry.answered(now);
+            if !self.has_asked_again {
+                self.prompt_repetitions = PROMPT_REPETITIONS;
+            }
         }
     }
 }
@@ -166,6 +193,9 @@ impl Exchange {
                     doubts: 0,
                     served: None,
                     retry,
+                    has_asked_again: false,
+                    has_lost_part: false,
+                    prompt_repetitions: PROMPT_REPETITIONS,
                 };
                 let _ = self.peers.insert(slot, peer);
             }
@@ -223,7 +253,7 @@ impl Exchange {
                 }
                 let question = digest_of(wanted);
                 peer.note_question(now, question);
-                if let Some(part) = document.answer(wanted, self.config.bytes)
+                if let Some(part) = document.answer(wanted, peer.part_bytes(&self.config))
                     && peer.may_get_part(now, question)
                 {
                     out.push(Output::Send { to: from, message: Message::Part(part) });

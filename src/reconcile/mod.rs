@@ -15,8 +15,10 @@
 //!    [`Document::missing`].
 //! 4. Any peer that has seen enough continues a transfer. Another one may begin anew only after ten intervals without a part.
 //! 5. A [durable](Reconciler::durable) replica sends a part only when its own changes in that part are on the disk.
-//! 6. Questions are short, and parts are long. A replica repeats a part only for a repeated question, and only when the part is overdue by
-//!    the times that this peer has needed for earlier ones. It waits for at most four intervals.
+//! 6. Questions are short, and parts are long. A replica repeats a part only for a repeated question. If none of the last parts has
+//!    arrived before the peer asked again, the link may be slow. The replica then repeats a part only when it is overdue by the times that
+//!    this peer has needed for earlier ones. It waits for at most four intervals.
+//! 7. A repeated part is half as long, and so is the part after it.
 //!
 //! A document with [rules](crate::rules) 1 or 2 speaks as version 0.1.0 does. It joins each part at once, and a whole document begins
 //! anew whenever its sender forgets a removal.

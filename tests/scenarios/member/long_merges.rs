@@ -73,3 +73,16 @@ fn a_merge_ends_although_datagrams_are_lost() {
 fn a_part_that_takes_longer_than_the_interval_is_not_repeated() {
     assert_merges(12_500, 0, 160);
 }
+
+#[test]
+fn a_fast_link_that_loses_many_datagrams_gets_its_parts_again_soon() {
+    let mut group = with_changes();
+    group.hosts[0].sides = 1;
+    group.faults.lost = 150;
+    let began = group.now.mono;
+    let is_merged = |it: &Group| it.members().all(|it| it.state().figures()[2] == LIKES);
+    assert!(group.run_until(Span::secs(600), is_merged));
+    let time = group.now.mono.since(began);
+    println!("{time:?}");
+    assert!(time <= Span::secs(80));
+}
