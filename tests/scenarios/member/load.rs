@@ -207,13 +207,13 @@ fn a_crowd_finds_the_next_leader_soon() {
         for user in 0..group.users.len() {
             assert_eq!(group.ask(user, &NOTHING), Ok(Outcome::Done(0)));
         }
-        let leader = group.members().next().unwrap().leader().unwrap().number() as usize - 1;
+        let leader = group.members().next().unwrap().leader().unwrap();
         group.hosts.iter_mut().for_each(|it| it.link.latency = Span::millis(5));
         for user in 0..group.users.len() {
             group.step_user(user, Input::Ask(&NOTHING)).unwrap();
         }
         group.run(Span::millis(15));
-        group.crash(leader);
+        group.crash(usize::try_from(leader.number()).unwrap() - 1);
         let began = group.now.mono;
         let is_done = |it: &User<_>| it.outcome == Some(Outcome::Done(0));
         assert!(group.run_until(Span::secs(10), |it| it.users.iter().all(is_done)));
