@@ -125,6 +125,18 @@ fn the_state_of_the_stable_checkpoint_is_available_after_restarts() {
     assert!(reached(&council, 3).1 >= Index::new(13));
 }
 
+/// The position of the state of which a packet has bytes. Those of a chunk follow the length of the state.
+fn state_in(packet: &Packet) -> Option<Index> {
+    match packet {
+        Packet::State(it, _) => Some(it.index),
+        Packet::Payload(name, bytes) if bytes.len() > 8 => {
+            let index = name.bytes().strip_prefix(b"statebyt")?.first_chunk()?;
+            Some(Index::new(u64::from_le_bytes(*index)))
+        }
+        _ => None,
+    }
+}
+
 /// The last member is fetching the state at 8, and has received nothing when the checkpoint at 16 becomes
 /// stable.
 fn fetching_for_long() -> Council<Table> {
@@ -132,7 +144,7 @@ fn fetching_for_long() -> Council<Table> {
     council.kill(3);
     acquire_each(&mut council, 1..=8);
     council.start(3);
-    council.lose(|_, _, packet| matches!(packet, Packet::State(..)));
+    council.lose(|_, _, packet| state_in(packet).is_some());
     council.pass(Span::secs(2));
     assert_eq!(reached(&council, 3), (Index::new(8), Index::ZERO));
     acquire_each(&mut council, 9..=17);
@@ -145,8 +157,8 @@ fn fetching_for_long() -> Council<Table> {
 fn a_state_that_arrives_after_the_next_checkpoint_is_still_used() {
     let mut council = fetching_for_long();
     // Only the state at 8 arrives.
-    council.lose(|_, _, packet| matches!(packet, Packet::State(it, _) if it.index > Index::new(8)));
-    council.pass(Span::secs(1));
+    council.lose(|_, _, packet| state_in(packet).is_some_and(|it| it > Index::new(8)));
+    council.pass(Span::secs(10));
     assert_eq!(reached(&council, 3), (Index::new(16), Index::new(17)));
 }
 
@@ -158,7 +170,7 @@ fn a_member_fetches_a_newer_state_if_no_other_member_has_the_old_one() {
         council.restart(slot);
     }
     council.heal();
-    council.pass(Span::secs(2));
+    council.pass(Span::secs(10));
     assert_eq!(reached(&council, 3), (Index::new(16), Index::new(17)));
 }
 

@@ -349,7 +349,8 @@ fn the_number_rises_across_restarts_and_lost_packets() {
         }
         council.heal();
         work(&mut council, Span::secs(20));
-        assert_raised(&mut council, &format!("seed {seed}"));
+        let views = each(&council, "view");
+        assert_raised(&mut council, &format!("seed {seed}, views {views:?}"));
     }
 }
 
