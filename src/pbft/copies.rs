@@ -9,6 +9,9 @@
 //! | comes later | if the next status shows the same lack |
 //! | does not come for [`MOST_PROBES`] probes | anyway |
 //!
+//! A [fast](Speed::Fast) way has no queue, so what is missing there is lost. The member retransmits without a wait, and sends the probe behind
+//! the copies. Until a way has turned out to be slow, a status that lacks nothing gets a probe too. So the member knows the speed before a loss.
+//!
 //! Each peer has its own estimate of the round trip, of at most a timeout. It paces only what that peer is sent again.
 
 use super::message::{Message, Phase, Status, Vote};
@@ -25,11 +28,23 @@ pub(super) const BURST: usize = 16;
 /// After so many probes without an answer, a member retransmits anyway.
 const MOST_PROBES: u8 = 3;
 
+/// What the probes have shown of a way.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+enum Speed {
+    /// No probe was answered yet, or a fast way has left [`MOST_PROBES`] without an answer.
+    Unknown,
+    /// The answers reliably come within half of [`Config::resend`].
+    Fast,
+    /// They take longer, or their times vary much.
+    Slow,
+}
+
 /// What this member knows of the way to another one.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Way {
     /// When the next probe or copy may be sent.
     pub(super) retry: Retry,
+    speed: Speed,
     /// The probes without an answer.
     probes: u8,
     /// Whether a probe was answered since the last status.
@@ -41,7 +56,12 @@ pub(super) struct Way {
 impl Way {
     pub(super) const fn new(config: &Config) -> Self {
         let retry = Retry::between(config.resend.divided(2), config.timeout);
-        Self { retry, probes: 0, is_clear: false, owes_probe: false }
+        Self { retry, speed: Speed::Unknown, probes: 0, is_clear: false, owes_probe: false }
+    }
+
+    const fn probe(&mut self) {
+        self.probes = self.probes.saturating_add(1);
+        self.owes_probe = true;
     }
 }
 
@@ -66,14 +86,24 @@ impl Pbft {
     ) {
         let round_trip = now.since(sent_at);
         let quiet = sent_at.since(self.advanced_at);
-        let is_quick = round_trip <= quiet.max(self.config.resend.divided(2));
+        let least = self.config.resend.divided(2);
+        let is_quick = round_trip <= quiet.max(least);
         let Some(way) = self.way_to(from).filter(|it| it.probes > 0) else { return };
+        let has_copied = way.speed == Speed::Fast;
         way.retry.measure(round_trip);
+        way.speed = if way.retry.wait() <= least { Speed::Fast } else { Speed::Slow };
         way.probes = 0;
         way.is_clear = !is_quick;
-        if is_quick && self.stopped.is_none() {
+        self.pace.set_fast(now, self.has_fast_ways(), &self.config);
+        if is_quick && !has_copied && self.stopped.is_none() {
             self.copy_for(from, send);
         }
+    }
+
+    /// Whether the probes have shown a fast way, and no slow one.
+    pub(crate) fn has_fast_ways(&self) -> bool {
+        let has = |speed| self.heard.iter().any(|it| it.way.speed == speed);
+        has(Speed::Fast) && !has(Speed::Slow)
     }
 
     fn way_to(&mut self, member: Slot) -> Option<&mut Way> {
@@ -94,6 +124,10 @@ impl Pbft {
         let way = self.way_to(from).ok_or(Ignored::NoRoom)?;
         let is_clear = core::mem::take(&mut way.is_clear);
         if !is_lacking {
+            if way.speed != Speed::Slow && way.probes < most_probes && way.retry.take_due(now) {
+                way.retry.end_back_off();
+                way.probe();
+            }
             return Ok(());
         }
         if is_first || is_clear {
@@ -101,16 +135,23 @@ impl Pbft {
         } else if !way.retry.take_due(now) {
             return Err(Ignored::NoRoom);
         }
-        if most_probes == 0 {
-            // Without probes nothing measures the way, and only the statuses become rarer.
+        let is_fast = way.speed == Speed::Fast;
+        if is_fast || most_probes == 0 {
+            // A fast way has no queue to spare. Without probes nothing measures the way, and only the statuses become rarer.
             way.retry.end_back_off();
         }
-        if is_clear || way.probes >= most_probes {
+        let has_asked = is_clear || way.probes >= most_probes;
+        if has_asked {
             way.probes = 0;
-            self.copy_for(from, send);
+            if is_fast {
+                way.speed = Speed::Unknown;
+            }
         } else {
-            way.probes = way.probes.saturating_add(1);
-            way.owes_probe = true;
+            way.probe();
+        }
+        self.pace.set_fast(now, self.has_fast_ways(), &self.config);
+        if has_asked || is_fast {
+            self.copy_for(from, send);
         }
         Ok(())
     }

@@ -4,10 +4,13 @@
 //! |---|---|
 //! | the oldest open position has advanced by a phase | one wait later, but at most a timeout after the first change that no status has shown |
 //! | anything else has changed, here or at another member | within one wait |
-//! | a status was sent | twice as late each time: up to a minute. While a client or a fetch waits, up to a fifth of the timeout at first, and then up to half |
+//! | a status was sent | twice as late each time: up to a minute. While a client or a fetch waits, up to a fifth of the timeout |
 //!
 //! The wait is what a quorum has lately needed for a phase: at least [`Config::resend`], and at most a fifth of the timeout. A quorum needs no
 //! liar, so only a lying primary can lengthen it. Each change of the view forgets the estimate. No timer that ends a view depends on it.
+//!
+//! While the probes of `copies` show only fast ways, a late vote is a lost one. The wait is then [`Config::resend`], and it does not grow while a
+//! client or a fetch waits.
 
 use super::Config;
 use crate::pace::Retry;
@@ -15,10 +18,6 @@ use crate::time::{Instant, Span};
 
 /// The longest interval between two statuses.
 const LONGEST: Span = Span::secs(60);
-
-/// So many urgent statuses come at short intervals. Members refuse a proposal that is much older than a timeout, so a lost one must arrive
-/// before that.
-const ATTEMPTS: u8 = 7;
 
 /// Who waits for the effect of a status.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -41,6 +40,8 @@ pub(super) struct Pace {
     changed_at: Instant,
     /// How many statuses were sent since the last change.
     repeats: u8,
+    /// Whether the probes show only fast ways.
+    is_fast: bool,
 }
 
 impl Pace {
@@ -50,6 +51,7 @@ impl Pace {
             due: None,
             changed_at: Instant::ORIGIN,
             repeats: 0,
+            is_fast: false,
         }
     }
 
@@ -69,6 +71,14 @@ impl Pace {
     /// The view has changed.
     pub(super) const fn forget_estimate(&mut self, config: &Config) {
         self.retry = Self::new(config).retry;
+    }
+
+    /// Takes what the probes show. When the ways turn out to be fast, a status is due within one wait.
+    pub(super) fn set_fast(&mut self, now: Instant, is_fast: bool, config: &Config) {
+        if is_fast && !self.is_fast {
+            self.due = self.due.map(|at| at.min(now.after(config.resend)));
+        }
+        self.is_fast = is_fast;
     }
 
     /// Something has changed.
@@ -102,8 +112,8 @@ impl Pace {
         }
         self.repeats = self.repeats.saturating_add(1);
         let wait = match need {
-            Need::Urgent if self.repeats <= ATTEMPTS => self.short_wait(config),
-            Need::Urgent => self.retry.wait().min(config.timeout.divided(2)),
+            // Members refuse a proposal that is much older than a timeout, so a lost one needs several attempts before that.
+            Need::Urgent => self.short_wait(config),
             Need::Member => self.retry.wait(),
             Need::Nobody => LONGEST,
         };
@@ -111,6 +121,9 @@ impl Pace {
     }
 
     fn short_wait(&self, config: &Config) -> Span {
+        if self.is_fast {
+            return config.resend;
+        }
         self.retry.wait().min(config.timeout.divided(5)).max(config.resend)
     }
 }

@@ -225,6 +225,9 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// Requests all missing payloads again, from all other members.
     pub(super) fn repeat_missing(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
         self.asking.repeat(now.mono);
+        if self.council.pbft().has_fast_ways() {
+            self.asking.end_back_off();
+        }
         self.forget_missing();
         self.missing.iter().for_each(|it| host.send(self.others(), Packet::NeedPayload(*it.0)));
     }

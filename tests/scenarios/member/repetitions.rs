@@ -1,6 +1,6 @@
 //! The council repeats what is lost, and not what is late.
 
-use quorate::__private::sandbox::{Link, MeteredKeys, Processor, Sandbox};
+use quorate::__private::sandbox::{Faults, Link, MeteredKeys, Processor, Sandbox};
 use quorate::data::{Command, Data};
 use quorate::lease::Name;
 use quorate::member::client::{Input, Outcome, Request};
@@ -101,4 +101,24 @@ fn a_repeated_status_costs_no_check() {
     group.hosts[0].most_checks = 0;
     group.run(Span::secs(3));
     assert_eq!(group.hosts[0].most_checks, 0);
+}
+
+/// The critical commands that one client gets done in ten seconds, on a fast network that loses a tenth of the datagrams.
+fn answers_despite_loss(seed: u64) -> u64 {
+    let mut group = started(Span::millis(150), seed);
+    time_of(&mut group, &Request::Critical(add()));
+    group.faults = Faults { lost: 100, ..Faults::default() };
+    let end = group.now.mono.after(Span::secs(10));
+    let mut answers = 0;
+    while group.now.mono < end {
+        time_of(&mut group, &Request::Critical(add()));
+        answers += 1;
+    }
+    answers
+}
+
+#[test]
+fn loss_on_a_fast_network_does_not_make_repetitions_rarer() {
+    let answers: u64 = (0..24).map(answers_despite_loss).sum();
+    assert!(answers > 970, "{answers}");
 }
