@@ -12,8 +12,8 @@ use core::ops::Range;
 
 /// The most chunks in answer to one request. A board can put together only one message of each member at a time.
 const BURST: usize = by_backend(4, 1);
-/// The longest wait before a repetition, in timeouts.
-const LONGEST_WAIT: u64 = 8;
+/// The longest wait before a repetition, in timeouts. A member that gets nothing asks again after as many, and must then get an answer.
+const LONGEST_WAIT: u64 = 4;
 
 /// A member asks for what follows a position.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
