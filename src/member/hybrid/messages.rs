@@ -286,7 +286,12 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     pub(super) fn ask_for_state(&mut self, checkpoint: Checkpoint, cx: &mut Context<'_>) {
         let nodes = self.council.council().state();
         for (to, place) in self.wiring.ask_for_state(cx.now.mono, &self.group, checkpoint) {
-            nodes.tell(Members::only(to), Topic::NeedChunk(place), cx);
+            let topic = if place.offset == 0 {
+                Topic::NeedState(checkpoint)
+            } else {
+                Topic::NeedChunk(place)
+            };
+            nodes.tell(Members::only(to), topic, cx);
         }
     }
 

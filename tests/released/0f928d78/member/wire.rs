@@ -80,6 +80,10 @@ pub fn of_the_release(mode: Mode) -> impl FnMut(Flight) -> Vec<Flight> {
         assert_eq!(bytes[..8], fingerprint(mode), "a frame has another fingerprint");
         assert_eq!(bytes[8], number_of(mode), "a frame has other modes");
         let Some(mut message) = fragments.take(from, to, &bytes) else { return Vec::new() };
+        // The release has no payload with such a digest, and ignores the request for it.
+        if message.bytes.windows(8).any(|it| it == b"statebyt") {
+            return Vec::new();
+        }
         match layout::read(rule_of_messages(mode), &message.bytes) {
             Ok(places) => {
                 if let [whole] = &mut message.frames[..] {
