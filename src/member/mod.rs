@@ -207,11 +207,10 @@ impl<M: Mode> Member<M> {
         config.check()?;
         let found = records::read(files)?;
         let own = Own::new(config, (node, M::NUMBER, M::CAPACITIES), random, found.records)?;
-        let seed = M::prepare(now, &own, keys, found.records)?;
         if own.run.starts == 1 && config::slot_among(&own.config.founders, node).is_some() {
             own.config.check_founding(growth::size_of_state(state), M::MEMBER_IN_SNAPSHOT)?;
         }
-        Ok((own, found, seed))
+        M::prepare(now, &own, keys, found.records).map(|seed| (own, found, seed))
     }
 
     #[inline(always)]

@@ -63,8 +63,13 @@ impl Seed {
             (MemberId { node: own.node, incarnation: own.run.incarnation }, slot, since),
             page,
         );
-        let raft = log::protocol(own, (slot, since), own.config.founding_slots())?;
-        Ok(Self { gate: open_gate(own, Kept::default(), &book, &raft), raft, book, phase })
+        // With `?` a board's stack would hold further copies of the protocol.
+        match log::protocol(own, (slot, since), own.config.founding_slots()) {
+            Ok(raft) => {
+                Ok(Self { gate: open_gate(own, Kept::default(), &book, &raft), raft, book, phase })
+            }
+            Err(error) => Err(error.into()),
+        }
     }
 }
 
