@@ -17,7 +17,6 @@ fn a_lease_is_renewed_while_all_founders_of_each_kind_are_replaced() {
     }
 }
 
-/// The protocols do not survive all families yet, so a run may fail.
 #[test]
 fn each_family_reaches_its_situation_and_repeats_its_run() {
     let situations = [

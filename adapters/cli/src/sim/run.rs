@@ -64,7 +64,7 @@ pub(crate) struct Run {
     /// With --lifetime: replace so many nodes, in the smallest group that tolerates a fault [default: each seed chooses 12 to 40].
     #[arg(long, value_name = "N", requires = "lifetime", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub(super) replacements: Option<u32>,
-    /// With --machine member or node: each seed has one of these families of faults at least. Write names between commas. `all` names those that the protocols do not survive yet.
+    /// With --machine member or node: each seed has one of these families of faults at least. Write names between commas. `all` names those that no run has otherwise.
     #[arg(long, value_name = "NAMES", conflicts_with = "lifetime", value_parser = families)]
     pub(super) faults: Option<Families>,
 }

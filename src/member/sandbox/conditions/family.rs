@@ -1,10 +1,8 @@
-//! The faults that only some runs have, and the switches for those that the protocols do not survive yet.
+//! The faults that only some runs have, and the switches for those that make a run long.
 
 use crate::rng::Rng;
 
 /// Faults with a common remedy.
-///
-/// The change that mends a family removes it from [`Family::SWITCHED`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Family {
     /// Members get the second release of their state machine one by one. It has a new command, and mends one that the first fails at.
