@@ -12,13 +12,16 @@
 //! A [fast](Speed::Fast) way has no queue, so what is missing there is lost. The member retransmits without a wait, and sends the probe behind
 //! the copies. Until a way has turned out to be slow, a status that lacks nothing gets a probe too. So the member knows the speed before a loss.
 //!
+//! If a peer lacks more than one [`BURST`], a probe follows each burst, and its answer releases the next one. With one burst for each status, a peer
+//! that returns to a busy group would not have the votes before the next checkpoint discards them. It would then fetch a second state.
+//!
 //! Each peer has its own estimate of the round trip, of at most a timeout. It paces only what that peer is sent again.
 
 use super::message::{Message, Phase, Status, Vote};
 use super::status::Heard;
 use super::{Config, Output, Pbft, ViewState};
 use crate::event::Ignored;
-use crate::id::{Members, Slot, View};
+use crate::id::{Index, Members, Slot, View};
 use crate::pace::Retry;
 use crate::time::Instant;
 
@@ -51,12 +54,21 @@ pub(super) struct Way {
     is_clear: bool,
     /// Whether the host is to send a probe.
     owes_probe: bool,
+    /// The position after which the next burst begins, if that waits for the answer to a probe.
+    next_burst: Option<Index>,
 }
 
 impl Way {
     pub(super) const fn new(config: &Config) -> Self {
         let retry = Retry::between(config.resend.divided(2), config.timeout);
-        Self { retry, speed: Speed::Unknown, probes: 0, is_clear: false, owes_probe: false }
+        Self {
+            retry,
+            speed: Speed::Unknown,
+            probes: 0,
+            is_clear: false,
+            owes_probe: false,
+            next_burst: None,
+        }
     }
 
     const fn probe(&mut self) {
@@ -93,10 +105,14 @@ impl Pbft {
         way.retry.measure(round_trip);
         way.speed = if way.retry.wait() <= least { Speed::Fast } else { Speed::Slow };
         way.probes = 0;
-        way.is_clear = !is_quick;
+        let next_burst = way.next_burst.take();
+        way.is_clear = !is_quick && next_burst.is_none();
         self.pace.set_fast(now, self.has_fast_ways(), &self.config);
-        if is_quick && !has_copied && self.stopped.is_none() {
-            self.copy_for(from, send);
+        match next_burst {
+            _ if self.stopped.is_some() => {}
+            Some(after) => self.send_burst(from, after, send),
+            None if is_quick && !has_copied => self.send_copies(from, send),
+            None => {}
         }
     }
 
@@ -119,6 +135,7 @@ impl Pbft {
     ) -> Result<(), Ignored> {
         let mut is_lacking = false;
         self.copy_for(from, &mut |_| is_lacking = true);
+        self.copy_votes(from, Index::ZERO, &mut |_| is_lacking = true);
         let now = self.now;
         let most_probes = if self.asks_first { MOST_PROBES } else { 0 };
         let way = self.way_to(from).ok_or(Ignored::NoRoom)?;
@@ -151,12 +168,27 @@ impl Pbft {
         }
         self.pace.set_fast(now, self.has_fast_ways(), &self.config);
         if has_asked || is_fast {
-            self.copy_for(from, send);
+            self.send_copies(from, send);
         }
         Ok(())
     }
 
-    /// The messages that a member lacks by its last status.
+    fn send_copies(&mut self, member: Slot, send: &mut dyn FnMut(Output)) {
+        self.copy_for(member, send);
+        self.send_burst(member, Index::ZERO, send);
+    }
+
+    /// Sends a burst of the votes that a member lacks after a position, and plans the next burst.
+    fn send_burst(&mut self, member: Slot, after: Index, send: &mut dyn FnMut(Output)) {
+        let last = self.copy_votes(member, after, send);
+        let Some(heard) = self.heard.iter_mut().find(|it| it.from == member) else { return };
+        heard.way.next_burst = last.filter(|it| *it < heard.voted && self.asks_first);
+        if heard.way.next_burst.is_some() && !heard.way.owes_probe {
+            heard.way.probe();
+        }
+    }
+
+    /// The messages but votes that a member lacks by its last status.
     fn copy_for(&self, member: Slot, send: &mut dyn FnMut(Output)) {
         let Some(heard) = self.heard.iter().find(|it| it.from == member) else { return };
         if heard.needs_checkpoints {
@@ -164,28 +196,27 @@ impl Pbft {
         }
         let to = Members::only(member);
         let status = &heard.status;
+        let has_change = status.view == self.view && status.changes.contains(self.config.me);
+        if self.owes_new_view(status) {
+            send(Output::SendNewView { to });
+        } else if self.view_state == ViewState::Changing && self.is_ahead_of(status) && !has_change
+        {
+            send(Output::SendViewChange { to });
+        }
+    }
+
+    fn owes_new_view(&self, status: &Status) -> bool {
+        self.is_active() && self.view > View::ZERO && self.is_ahead_of(status)
+    }
+
+    /// Whether this member's view is durable, and the sender of a status has not begun it in the same way.
+    fn is_ahead_of(&self, status: &Status) -> bool {
         // If the primary has sent it another new-view message, the two are evidence against the
         // primary.
         let has_other_new_view = self.is_active() && status.changes != self.begun_by;
         let is_behind = status.view < self.view
             || (status.view == self.view && (!status.is_active || has_other_new_view));
-        let is_written = self.disk.is_durable(self.view_write);
-        match self.view_state {
-            ViewState::Active if is_behind && is_written && self.view > View::ZERO => {
-                send(Output::SendNewView { to });
-            }
-            ViewState::Changing
-                if is_behind
-                    && is_written
-                    && !(status.view == self.view && status.changes.contains(self.config.me)) =>
-            {
-                send(Output::SendViewChange { to });
-            }
-            ViewState::Active if status.view == self.view && heard.needs_votes => {
-                self.copy_votes(to, status, send);
-            }
-            _ => {}
-        }
+        is_behind && self.disk.is_durable(self.view_write)
     }
 
     fn copy_checkpoints(&self, heard: &Heard, send: &mut dyn FnMut(Output)) {
@@ -199,13 +230,22 @@ impl Pbft {
         }
     }
 
-    /// The votes that a member of the same view may lack.
-    fn copy_votes(&self, to: Members, status: &Status, send: &mut dyn FnMut(Output)) {
-        let first = status.committed.min(status.prepared).max(self.window.low());
+    /// One burst of the votes after a position that a member of the same view may lack. Returns the position at which a full burst ends.
+    fn copy_votes(
+        &self,
+        member: Slot,
+        after: Index,
+        send: &mut dyn FnMut(Output),
+    ) -> Option<Index> {
+        let heard = self.heard.iter().find(|it| it.from == member && it.needs_votes)?;
+        let status = &heard.status;
+        if !self.is_active() || status.view != self.view || self.owes_new_view(status) {
+            return None;
+        }
+        let to = Members::only(member);
+        let first = status.committed.min(status.prepared).max(self.window.low()).max(after);
         for (index, instance) in self.window.iter_from(first).take(BURST) {
-            let Some(value) = instance.proposal.filter(|_| index <= self.announced.voted) else {
-                break;
-            };
+            let value = instance.proposal.filter(|_| index <= self.announced.voted)?;
             let vote = Vote { phase: Phase::Prepare, view: self.view, index, value };
             if index > status.prepared {
                 send(Output::Send { to, message: Message::Vote(vote) });
@@ -215,5 +255,6 @@ impl Pbft {
                 send(Output::Send { to, message: Message::Vote(vote) });
             }
         }
+        Some(first.plus(BURST as u64))
     }
 }

@@ -35,7 +35,7 @@ pub(super) struct Heard {
     /// When it was last sent this member's status as an answer.
     told: Option<Instant>,
     /// The last position for which this member had sent a vote when the status arrived.
-    voted: Index,
+    pub(super) voted: Index,
     /// Whether votes are retransmitted to it, and whether checkpoints are.
     pub(super) needs_votes: bool,
     pub(super) needs_checkpoints: bool,
@@ -194,7 +194,11 @@ impl Pbft {
             let has_advanced = reached(&status) > reached(&before);
             let catches_up =
                 known.needs_votes && known.voted.above(reached(&before)) > BURST as u64;
-            known.needs_votes = is_late && (catches_up || !has_advanced);
+            // A member that must skip to the stable checkpoint, or has just done so, has missed the votes after it too.
+            let must_skip = mine.stable.above(status.stable) >= self.config.slots.into();
+            let has_skipped = has_advanced && status.committed == status.stable;
+            known.needs_votes =
+                must_skip || has_skipped || (is_late && (catches_up || !has_advanced));
             if (has_advanced && (catches_up || reached(&status) >= known.voted)) || status == mine {
                 known.way.retry.end_back_off();
             }

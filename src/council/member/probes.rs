@@ -41,5 +41,6 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         let mut keep = |it| _ = outputs.push(Output::Pbft(it));
         self.council.pbft.on_echo(now.mono, from, sent_at, &mut keep);
         self.perform_all(now, &outputs, host);
+        self.send_probe(now, from, host);
     }
 }

@@ -218,3 +218,17 @@ catching_up! {
     a_node_of_a_hybrid_cluster_gets_a_state: HybridCluster, State;
     a_member_of_a_council_gets_a_state: Council, State;
 }
+
+/// The member must have the votes after the state before the next checkpoint discards them, wherever between two checkpoints it returns.
+#[test]
+fn a_member_of_a_busy_council_fetches_one_state() {
+    let [_, _, near, _] = cases(Kind::Council, Lacks::State);
+    let mut percents = Vec::new();
+    for further in (0..72).step_by(8) {
+        let mut run = Run::new(near);
+        (0..further).for_each(|_| run.load.repeat(&mut run.world, &Order::Locate, 1));
+        run.catch_up(Span::secs(10));
+        percents.push(run.percent_sent());
+    }
+    assert!(percents.iter().all(|it| *it <= 130), "{percents:?}");
+}
