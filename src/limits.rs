@@ -17,6 +17,7 @@
 //! | `QUORATE_NAME` | [`Name::LONGEST`](crate::lease::Name::LONGEST), without an allocator only | 1 to 47 |
 //! | `QUORATE_BATCH` | [`Limits::batch`] | 3 to 16 |
 //! | `QUORATE_COMMAND` | [`COMMAND`] | 48 to 512 |
+//! | `QUORATE_PROPOSALS` | [`PROPOSALS`] | 0 to 16 |
 //! | `QUORATE_FRAME` | [`FRAME`] | 384 to 1,232 |
 //! | `QUORATE_SLOTS` | [`SLOTS`]; a hybrid group uses 4 | 4 to 16 |
 //! | `QUORATE_REQUESTS` | [`REQUESTS`] | 4 to 16 |
@@ -264,9 +265,17 @@ pub const ACTORS: usize = 256;
 #[cfg(not(feature = "alloc"))]
 pub const ACTORS: usize = chosen(option_env!("QUORATE_ACTORS"), 16, 4, 256);
 
-/// The most bytes of a command of a [`Member`](crate::member::Member). Without an allocator, `QUORATE_COMMAND` chooses it, from 48 to 512.
+/// The most bytes of a command of a [`Member`](crate::member::Member), unless its group is [for streams](crate::member::Config::for_streams). Without an allocator, `QUORATE_COMMAND` chooses it, from 48 to 512.
 pub const COMMAND: usize =
     by_backend(64 << 10, chosen(option_env!("QUORATE_COMMAND"), 128, 48, 512));
+
+/// The most bytes of a command in any group.
+pub(crate) const LONG_COMMAND: usize = by_backend(FRAME, COMMAND);
+
+/// The most [proposals](crate::member::Member::propose) that a member has under way. Without an allocator, `QUORATE_PROPOSALS` chooses it.
+/// It is zero by default there, so a board that proposes nothing pays nothing.
+pub const PROPOSALS: usize = by_backend(16_384, chosen(option_env!("QUORATE_PROPOSALS"), 0, 0, 16));
+pub(crate) const MAY_PROPOSE: bool = PROPOSALS != 0;
 
 /// The most bytes of a frame of a [`Member`](crate::member::Member).
 pub const FRAME: usize =

@@ -95,6 +95,12 @@ pub trait Outbox<O> {
     /// Takes an output. A machine calls this at most [`room`](Outbox::room) times in one step.
     fn push(&mut self, output: O);
 
+    /// Lets the host perform an output at once, without taking it. If this returns true, the machine does not [push](Outbox::push) the
+    /// output, and uses its bytes again. Only a [`Member`](crate::member::Member) asks, and it then needs no allocation for frames and records.
+    fn perform(&mut self, _: &O) -> bool {
+        false
+    }
+
     /// How many payload bytes the host would send along with an output. A machine that limits bytes asks this
     /// before it decides how much to send. Zero if the outbox does not know.
     fn weight(&self, _: &O) -> u64 {

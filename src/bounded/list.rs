@@ -143,6 +143,17 @@ impl<T, const N: usize> List<T, N> {
         }
     }
 
+    /// Makes room for so many more elements.
+    #[inline]
+    #[cfg_attr(
+        not(feature = "alloc"),
+        expect(clippy::unused_self, unused_variables, reason = "inline room is there")
+    )]
+    pub(crate) fn reserve(&mut self, more: usize) {
+        #[cfg(feature = "alloc")]
+        self.items.0.reserve(more.min(N));
+    }
+
     /// Frees the room that no element takes.
     #[cfg_attr(not(feature = "alloc"), expect(clippy::unused_self, reason = "inline room stays"))]
     pub(crate) fn shrink(&mut self) {
@@ -165,6 +176,27 @@ impl<T, const N: usize> List<T, N> {
     }
 }
 
+#[cfg(feature = "alloc")]
+impl<T, const N: usize> List<T, N> {
+    /// The list of these items, if they fit.
+    #[inline]
+    pub(crate) fn from_vec(items: alloc::vec::Vec<T>) -> Option<Self> {
+        (items.len() <= N).then(|| Self { items: alloc_backend::Items(items) })
+    }
+
+    /// An empty list in the room of this vector.
+    #[inline]
+    pub(super) fn with_room_of(mut items: alloc::vec::Vec<T>) -> Self {
+        items.clear();
+        Self { items: alloc_backend::Items(items) }
+    }
+
+    #[inline]
+    pub(crate) fn into_vec(self) -> alloc::vec::Vec<T> {
+        self.items.0
+    }
+}
+
 impl<T: Clone, const N: usize> List<T, N> {
     /// A copy of these items, if they fit.
     pub(crate) fn copy_of(items: &[T]) -> Option<Self> {
@@ -176,6 +208,7 @@ impl<T: Clone, const N: usize> List<T, N> {
     ///
     /// # Errors
     /// Fails if they do not all fit. Then the list is unchanged.
+    #[cfg_attr(feature = "alloc", inline)]
     pub fn extend(&mut self, items: &[T]) -> Result<(), Overflow> {
         if items.len() > N.saturating_sub(self.len()) {
             return Err(Overflow);

@@ -21,6 +21,7 @@ mod map;
 mod pages;
 mod request_queue;
 mod ring;
+mod scratch;
 mod shared;
 mod tree;
 
@@ -30,7 +31,8 @@ pub use map::Map;
 pub(crate) use pages::Pages;
 pub(crate) use request_queue::RequestQueue;
 pub use ring::Ring;
-pub(crate) use shared::Shared;
+pub(crate) use scratch::Scratch;
+pub(crate) use shared::{Shared, SharedBytes};
 #[cfg(not(all(feature = "alloc", target_has_atomic = "ptr")))]
 pub(crate) use tree::Tree as Pages;
 pub use tree::Tree;

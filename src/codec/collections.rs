@@ -81,6 +81,7 @@ impl<T: Codec + Ord> Codec for BTreeSet<T> {
 }
 
 impl Sink for Vec<u8> {
+    #[inline(always)]
     fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
         self.extend_from_slice(bytes);
         Ok(())

@@ -5,23 +5,45 @@ use crate::bounded::List;
 
 const LONG: u8 = u8::MAX;
 
+#[inline]
+fn encode_list<T: Codec, S: Sink + ?Sized>(items: &[T], sink: &mut S) -> Result<(), NoRoom> {
+    match u8::try_from(items.len()) {
+        Ok(short) if short < LONG => short.encode(sink)?,
+        _ => (LONG, u32::try_from(items.len()).map_err(|_| NoRoom)?).encode(sink)?,
+    }
+    T::encode_each(items, sink)
+}
+
+#[inline]
+fn decode_length(bytes: &mut &[u8]) -> Result<usize, Malformed> {
+    match u8::decode(bytes)? {
+        LONG => Some(u32::decode(bytes)? as usize).filter(|it| *it >= LONG.into()).ok_or(Malformed),
+        short => Ok(short.into()),
+    }
+}
+
 impl<T: Codec, const N: usize> Codec for List<T, N> {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        match u8::try_from(self.len()) {
-            Ok(short) if short < LONG => short.encode(sink)?,
-            _ => (LONG, u32::try_from(self.len()).map_err(|_| NoRoom)?).encode(sink)?,
-        }
-        T::encode_each(self, sink)
+        encode_list(self, sink)
     }
 
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        let length = match u8::decode(bytes)? {
-            LONG => Some(u32::decode(bytes)? as usize)
-                .filter(|it| *it >= LONG.into())
-                .ok_or(Malformed)?,
-            short => short.into(),
-        };
+        let length = decode_length(bytes)?;
         if length > N { Err(Malformed) } else { Self::decode_items(length, bytes) }
+    }
+}
+
+#[cfg(all(feature = "alloc", target_has_atomic = "ptr"))]
+impl<const N: usize> Codec for crate::bounded::SharedBytes<N> {
+    #[inline]
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        encode_list(self, sink)
+    }
+
+    #[inline]
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        let length = decode_length(bytes)?;
+        Self::copy_of(super::take(bytes, length)?).ok_or(Malformed)
     }
 }
 

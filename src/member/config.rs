@@ -1,11 +1,13 @@
-//! How a group is founded, and how one of its members starts.
+//! How a group is founded.
 
 use super::frames::Checksum;
-use super::{Keys, NoKeys, PublicKey, State};
+use super::{PublicKey, State};
 use crate::bounded::{List, Map};
 use crate::codec::{Codec, NoRoom, Sink};
 use crate::id::{ClientId, GroupId, Members, NodeId, Slot};
-use crate::limits::{ARE_IGNORED, COMMAND, FRAME, IS_INLINE, LONGEST_SNAPSHOT, Limits, MOST};
+use crate::limits::{
+    ARE_IGNORED, COMMAND, FRAME, IS_INLINE, LONG_COMMAND, LONGEST_SNAPSHOT, Limits, MOST,
+};
 use crate::rules::agreement::Agreement;
 use crate::rules::{Policy, RulesNumber};
 use crate::time::Span;
@@ -56,7 +58,7 @@ impl Node {
 
 /// A group as it was founded. All its members and clients have the same, also those that come later.
 ///
-/// Only the timeout, the degraded mode, the clients, the contacts, the way of founding, the policy for upgrades and the limit of the state may differ or change. Members ignore a node that differs in anything else, and refuse
+/// Only the timeout, the degraded mode, the clients, the contacts, the way of founding, the read lease, the report of applied commands, the policy for upgrades and the limit of the state may differ or change. Members ignore a node that differs in anything else, and refuse
 /// such files.
 ///
 /// ```
@@ -76,6 +78,9 @@ pub struct Config {
     pub(super) frame: usize,
     pub(super) degraded: Option<group::degraded::Config>,
     pub(super) founds_explicitly: bool,
+    pub(super) clock_drift: Option<u32>,
+    pub(super) reports_applied: bool,
+    has_long_commands: bool,
     limits: Limits,
     upgrades: Policy,
     /// Zero stands for the limit of the founding.
@@ -97,6 +102,9 @@ impl Config {
             frame: FRAME.min(1_232),
             degraded: None,
             founds_explicitly: false,
+            clock_drift: None,
+            reports_applied: false,
+            has_long_commands: false,
             limits: MOST,
             upgrades: Policy::Raise,
             state_limit: 0,
@@ -162,6 +170,33 @@ impl Config {
         self
     }
 
+    /// The preset for hosts that send over TCP or other streams: frames of [`FRAME`] bytes, and commands and responses that fill them.
+    /// Choose it at the founding, because it cannot change later.
+    #[must_use]
+    pub const fn for_streams(mut self) -> Self {
+        self.has_long_commands = true;
+        self.with_frame_size(FRAME)
+    }
+
+    /// Lets a leader answer reads without messages, for nearly an election timeout after a quorum has answered it. Only
+    /// [`Raft`](super::Raft) members can do that.
+    ///
+    /// `drift` is how far the monotonic clocks of two members can drift apart, in parts per million: at most 200 for quartz. All members
+    /// must have the same election timeout. If either is untrue, or a clock stands still while its machine sleeps, a read can be stale.
+    #[must_use]
+    pub const fn with_read_lease(mut self, drift: u32) -> Self {
+        self.clock_drift = Some(drift);
+        self
+    }
+
+    /// Lets a member report [the commands that it applies](super::Member::applied_commands).
+    #[cfg(feature = "alloc")]
+    #[must_use]
+    pub const fn with_applied_commands(mut self) -> Self {
+        self.reports_applied = true;
+        self
+    }
+
     /// When a [`Merging`](super::Merging) member takes changes without a quorum, and how many. With the default `after` of 2 s it waits at
     /// least four election timeouts. By default it takes changes for 30 s and up to 1 MiB. The interval of the exchange is at least
     /// two fifths of the election timeout.
@@ -197,10 +232,11 @@ impl Config {
         self
     }
 
-    /// The most bytes of a command's encoding: 320 fewer than a frame has, and at most [`COMMAND`]. A critical one has at most 8 KiB.
+    /// The most bytes of a command's encoding: 320 fewer than a frame has, and at most [`COMMAND`] unless the group is [for streams](Self::for_streams). A critical one has at most 8 KiB.
     #[must_use]
     pub fn longest_command(&self) -> usize {
-        (self.limits().batch_bytes as usize).saturating_sub(AROUND_COMMAND).min(COMMAND)
+        let most = if self.has_long_commands { LONG_COMMAND } else { COMMAND };
+        (self.limits().batch_bytes as usize).saturating_sub(AROUND_COMMAND).min(most)
     }
 
     pub(super) fn limits(&self) -> Limits {
@@ -386,7 +422,7 @@ impl fmt::Display for ConfigError {
             Self::Snapshot => "a snapshot needs room for the first state, 40 bytes for each session, and 49 for each member; raise `snapshot`, or lower `sessions` or `members`",
             Self::StateLimit => return write!(f, "choose a limit of the state from the `snapshot` of the founding to {} bytes", MOST.snapshot),
             Self::Keys => "give each node a key of its own with `Node::with_key`, and start each member with the key that the group lists for it",
-            Self::Unused => "only `Hybrid` members use keys, clients and an operator, and only `Merging` ones a degraded mode; remove the setting, or choose that mode",
+            Self::Unused => "only `Hybrid` members use keys, clients and an operator, only `Raft` ones a read lease, and only `Merging` ones a degraded mode; remove the setting, or choose that mode",
             Self::Capacity { variable, least } => return write!(f, "build the program with {variable}={least} or more"),
             Self::Raft(error) => return error.fmt(f),
             Self::Hybrid(error) => return error.fmt(f),
@@ -395,35 +431,3 @@ impl fmt::Display for ConfigError {
 }
 
 impl core::error::Error for ConfigError {}
-
-/// What one member needs for one start, beside its files.
-///
-/// ```
-/// # use quorate::{id::NodeId, member::{Config, Keys, Start}};
-/// fn start<S, K: Keys>(config: &Config, first_state: S, keys: K, random: u64) -> Start<S, K> {
-///     Start::new(config, NodeId::new(1), first_state, random).with_keys(keys)
-/// }
-/// ```
-pub struct Start<S, K = NoKeys> {
-    pub(super) config: Config,
-    pub(super) node: NodeId,
-    pub(super) state: S,
-    pub(super) random: u64,
-    pub(super) keys: Option<K>,
-}
-
-impl<S> Start<S> {
-    /// For the member on this node. A node that is no founder joins the group. `state` is the state before the first command, the same at
-    /// all members and at each start. `random` must be drawn anew for each start.
-    #[inline(always)]
-    pub fn new(config: &Config, node: NodeId, state: S, random: u64) -> Self {
-        Self { config: config.clone(), node, state, random, keys: None }
-    }
-
-    /// The same for a [`Hybrid`](super::Hybrid) member with these keys.
-    #[inline(always)]
-    pub fn with_keys<K: Keys>(self, keys: K) -> Start<S, K> {
-        let Self { config, node, state, random, .. } = self;
-        Start { config, node, state, random, keys: Some(keys) }
-    }
-}

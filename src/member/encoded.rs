@@ -16,12 +16,13 @@
 
 use super::Stop;
 use super::config::FIRST_RULES;
+use super::effects::Effects;
 use super::requests::Unfit;
-use crate::bounded::List;
+use crate::bounded::{List, SharedBytes};
 use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, decode_all, digest};
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Index, Members};
-use crate::limits::{COMMAND, DOCUMENT};
+use crate::limits::{DOCUMENT, LONG_COMMAND};
 use crate::rules::RulesNumber;
 use crate::rules::agreement::{Edition, Numbers};
 use crate::state_machine::{Position, StateMachine};
@@ -32,7 +33,9 @@ pub trait State: StateMachine<Command: Codec> + Clone + 'static {}
 
 impl<S: StateMachine<Command: Codec> + Clone + 'static> State for S {}
 
-pub(super) type CommandBytes = List<u8, COMMAND>;
+pub(super) type CommandBytes = List<u8, LONG_COMMAND>;
+/// The same in the log, where a proposal, a request and an entry share them.
+pub(super) type SharedCommand = SharedBytes<LONG_COMMAND>;
 /// The encoding of a merge.
 pub(super) type LongBytes = List<u8, { 2 * DOCUMENT }>;
 
@@ -44,7 +47,7 @@ const NUMBERED: [u8; 5] = [0xff, 0, 0, 0, 0];
 #[allow(clippy::large_enum_variant, reason = "without an allocator, bytes must be inline")]
 pub(super) enum Command {
     /// A client's command.
-    Whole(CommandBytes),
+    Whole(SharedCommand),
     /// A part of a merge, whose bytes together have this digest.
     Piece { of: u64, offset: u32, is_last: bool, bytes: CommandBytes },
     /// The command that is due, whatever its length.
@@ -67,7 +70,7 @@ crate::impl_codec!(enum Command {
 });
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub(super) struct Encoded<S> {
+pub(super) struct Encoded<S: StateMachine> {
     pub(super) inner: S,
     /// The pieces of the merge that is under way.
     pub(super) pieces: LongBytes,
@@ -76,6 +79,7 @@ pub(super) struct Encoded<S> {
     pub(super) has_liars: bool,
     /// Whether this program has met an entry or a snapshot that it cannot read.
     is_outdated: bool,
+    pub(super) effects: Effects<S::Command, S::Response>,
 }
 
 impl<S: State> Encoded<S> {
@@ -87,6 +91,7 @@ impl<S: State> Encoded<S> {
             edition: Edition::new(FIRST_RULES, 1),
             has_liars: false,
             is_outdated: false,
+            effects: Effects::NONE,
         }
     }
 
@@ -201,11 +206,20 @@ impl<S: State> StateMachine for Encoded<S> {
     const IGNORES_TIME: bool = S::IGNORES_TIME;
 
     fn apply(&mut self, at: Position, command: &Command) -> Self::Response {
-        self.complete(at, command).map(|it| self.inner.apply(at, &it))
+        let command = self.complete(at, command)?;
+        let response = self.inner.apply(at, &command);
+        self.effects.note_command(at, command);
+        Some(response)
     }
 
     fn apply_for(&mut self, client: ClientId, at: Position, command: &Command) -> Self::Response {
-        self.complete(at, command).map(|it| self.inner.apply_for(client, at, &it))
+        let response = self.complete(at, command).map(|it| {
+            let response = self.inner.apply_for(client, at, &it);
+            self.effects.note_command(at, it);
+            response
+        });
+        self.effects.note_response(client, at.entry.index, response.as_ref());
+        response
     }
 
     fn apply_request(
@@ -325,6 +339,7 @@ impl<S: State> StateMachine for Encoded<S> {
         let pieces = Codec::decode(&mut bytes)?;
         self.inner.restore(bytes).inspect_err(|Malformed| self.is_outdated = true)?;
         self.inner.set_group_version(edition.version);
+        self.effects.note_restore();
         self.pieces = pieces;
         self.edition = edition;
         Ok(())

@@ -2,6 +2,7 @@
 //!
 //! A fragment names its message by a digest of the content. So when a protocol repeats a message, the repetition fills the gaps.
 
+use super::buffers::{Encoding, bytes_in, bytes_of, length_of, write};
 use super::mode::{Context, Run};
 use super::{Bytes, Output};
 use crate::bounded::{List, Map};
@@ -17,21 +18,6 @@ const INCOMPLETE: usize = by_backend(OF_ONE_NODE * MOST.members, larger(MOST.mem
 /// The most fragments of a message. All but the last have more than 256 bytes.
 const FRAGMENTS: usize = MESSAGE.div_ceil(256);
 
-/// Something that writes itself, in the same way each time.
-pub(super) type Encoding<'a> = &'a dyn Fn(&mut dyn Sink) -> Result<(), NoRoom>;
-
-pub(super) fn length_of(it: Encoding<'_>) -> usize {
-    let mut count = Count(0);
-    let _ = it(&mut count);
-    count.0
-}
-
-/// The bytes of an encoding, if they are at most `most`.
-pub(super) fn bytes_of<const N: usize>(most: usize, it: Encoding<'_>) -> Option<List<u8, N>> {
-    let mut bytes = List::new();
-    (it(&mut bytes).is_ok() && bytes.len() <= most).then_some(bytes)
-}
-
 /// A part of an encoding.
 #[derive(Clone, Copy)]
 pub(super) struct Window {
@@ -46,7 +32,7 @@ struct Through<'a> {
 
 impl Window {
     pub(super) fn write(self, it: Encoding<'_>, sink: &mut dyn Sink) -> Result<(), NoRoom> {
-        it(&mut Through { window: self, sink })
+        write(it, &mut Through { window: self, sink })
     }
 }
 
@@ -106,11 +92,15 @@ impl Context<'_> {
     /// The same with another head.
     #[inline]
     pub(super) fn send_with(&mut self, head: Head, to: NodeId, message: Encoding<'_>) {
-        let (frame, seed) = (self.own.config.frame, self.now.mono.as_micros());
-        if head
-            .frames((frame, seed), message, &mut |bytes| self.output(Output::Send { to, bytes }))
-            .is_none()
-        {
+        let frame = self.own.config.frame;
+        let whole: Encoding<'_> = encoding!(head; |sink| message(sink));
+        if let Some(bytes) = bytes_in(&mut self.buffers.frame, frame, whole) {
+            self.buffers.frame = self.lend(Output::Send { to, bytes });
+            return;
+        }
+        let seed = self.now.mono.as_micros();
+        let out = &mut |bytes| self.output(Output::Send { to, bytes });
+        if head.fragments((frame, seed), message, out).is_none() {
             self.event(Event::Unheeded { from: self.own.node, why: Ignored::NoRoom });
         }
     }
@@ -118,6 +108,7 @@ impl Context<'_> {
 
 impl Head {
     /// Makes the frames of a message, of at most `frame` bytes each. `None` if it is too long.
+    #[cfg(feature = "__simulator")]
     pub(super) fn frames(
         self,
         (frame, seed): (usize, u64),
@@ -137,15 +128,16 @@ impl Head {
         out: &mut dyn FnMut(Bytes),
     ) -> Option<()> {
         let whole: List<u8, { by_backend(MESSAGE, 0) }>;
-        let (length, digest, message): (_, _, Encoding<'_>) = if IS_INLINE {
+        let (length, digest) = if IS_INLINE {
             // A board saves its stack, and encodes the message anew for each fragment.
             let length = Some(length_of(message)).filter(|it| *it <= MESSAGE)?;
             let mut digester = Digester::new(length);
-            message(&mut digester).ok()?;
-            (length, digester.finish(), message)
+            write(message, &mut digester).ok()?;
+            whole = List::new();
+            (length, digester.finish())
         } else {
             whole = bytes_of(MESSAGE, message)?;
-            (whole.len(), digest(&whole), &|sink| sink.put(&whole))
+            (whole.len(), digest(&whole))
         };
         let with = |it| Self { fragment: Some(it), ..self };
         let size = frame.saturating_sub(Count::of(&with(Fragment::default()))).max(1);
@@ -153,31 +145,20 @@ impl Head {
         // A full buffer drops the end of a burst, so each repetition begins at another fragment.
         let first = usize::try_from(Rng::new(seed).below(count.into())).ok()?;
         for nth in (0..count).cycle().skip(first).take(count.into()) {
-            let skip = size.saturating_mul(nth.into());
-            let bytes = bytes_of(
+            let window = Window { skipped: size.saturating_mul(nth.into()), most: size };
+            let part: Encoding<'_> = &|sink| {
+                if IS_INLINE {
+                    window.write(message, sink)
+                } else {
+                    Through { window, sink }.put(&whole)
+                }
+            };
+            out(bytes_of(
                 frame,
-                encoding!(with(Fragment { digest, count, nth }); |sink| message(&mut Section { skip, size, sink })),
-            )?;
-            out(bytes);
+                encoding!(with(Fragment { digest, count, nth }); |sink| part(sink)),
+            )?);
         }
         Some(())
-    }
-}
-
-/// Passes on `size` bytes, after the first `skip`.
-struct Section<'a> {
-    skip: usize,
-    size: usize,
-    sink: &'a mut dyn Sink,
-}
-
-impl Sink for Section<'_> {
-    fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
-        let rest = bytes.get(self.skip..).unwrap_or_default();
-        let part = rest.get(..self.size).unwrap_or(rest);
-        self.skip = self.skip.saturating_sub(bytes.len());
-        self.size = self.size.saturating_sub(part.len());
-        self.sink.put(part)
     }
 }
 

@@ -92,6 +92,25 @@ impl Context<'_> {
         }
     }
 
+    /// The same for a normal command.
+    pub(super) fn room_for_normal<S: State>(
+        &mut self,
+        replica: &Replica<Encoded<S>>,
+        client: ClientId,
+        bytes: &[u8],
+    ) -> Room {
+        let term = replica.raft().term();
+        let term = if term.is_certified() { term.next().unwrap_or(term) } else { term };
+        self.room_for(replica, (client, term), bytes)
+    }
+
+    /// Whether the commands that are under way at a leader could use up the reserve.
+    #[inline]
+    pub(super) fn may_overflow_unseen<S: State>(&self, replica: &Replica<Encoded<S>>) -> bool {
+        let each = self.own.config.longest_command().saturating_add(AROUND_COMMAND);
+        replica.may_overflow_unseen(self.waiting.held_count(), each)
+    }
+
     /// Compares the size of a state after a command with its size before.
     #[inline(never)]
     fn try_out<S: State>(
@@ -137,11 +156,8 @@ impl Context<'_> {
         if !leads && mode.room() > 0 {
             return false;
         }
-        let each = self.own.config.longest_command().saturating_add(AROUND_COMMAND);
         let (client, sequence) = match ask {
-            Ask::Open(..) | Ask::Command(..)
-                if leads && replica.may_overflow_unseen(self.waiting.held_count(), each) =>
-            {
+            Ask::Open(..) | Ask::Command(..) if leads && self.may_overflow_unseen(replica) => {
                 self.reply(from, Reply::Busy);
                 return true;
             }
@@ -154,9 +170,7 @@ impl Context<'_> {
             self.respond(from, response.clone());
             return true;
         }
-        let term = replica.raft().term();
-        let term = if term.is_certified() { term.next().unwrap_or(term) } else { term };
-        match self.room_for(replica, (client, term), bytes) {
+        match self.room_for_normal(replica, client, bytes) {
             Room::Enough => return false,
             Room::Unknown => self.reply(from, Reply::Busy),
             // The client sends its command with the next attempt.

@@ -66,6 +66,9 @@ pub enum Input<'a> {
         /// Its successor, which may start later.
         new: NodeId,
     },
+    /// Hand leadership over to this voter. Only the leader takes this, and one at a time. It takes no command meanwhile, for at most an
+    /// election timeout. [`Output::Transferred`] ends it.
+    Transfer(NodeId),
 }
 
 /// What the host of a [`Member`] must do or know. `Erase`, `Append` and `Sync` keep their order; the rest may be done at any time.
@@ -126,6 +129,16 @@ pub enum Output {
     Event(Event),
     /// The outcome of [`Input::Found`]. After `Ok`, all founders have begun.
     Founded(Result<(), NotFounded>),
+    /// Some [proposals](Member::propose) have ended. [`Member::outcomes`] has them until the next step.
+    Outcomes,
+    /// The member has applied commands, and [reports](Config::with_applied_commands) them. [`Member::applied_commands`] has them until the
+    /// next step.
+    Applied,
+    /// A member that [reports](Config::with_applied_commands) applied commands has started, or has replaced its state with a snapshot.
+    /// The next commands that it reports follow [`Member::state`] as it is after this step.
+    Restored,
+    /// The outcome of [`Input::Transfer`]: whether the successor leads now.
+    Transferred(bool),
 }
 
 /// Whether a member takes part in its group.

@@ -4,11 +4,16 @@
 //! 2. The member takes part once an image of this start is durable. So it never appends to a write that was cut off.
 //! 3. A file is erased only while the image in the other one is durable.
 
-use super::frames::{Checksum, Encoding, length_of};
+#[cfg(feature = "alloc")]
+use super::buffers::bytes_in;
+#[cfg(not(feature = "alloc"))]
+use super::buffers::length_of;
+use super::buffers::{Encoding, USUAL};
+use super::frames::Checksum;
 use super::mode::{Context, Own};
 use super::records::{Found, Kind, Seal};
 use super::{Bytes, Output, Receipt};
-use crate::codec::{Codec, NoRoom, Sink};
+use crate::codec::{NoRoom, Sink};
 use crate::limits::{FRAME, by_backend};
 use crate::time::Instant;
 use crate::{pbft, raft};
@@ -110,9 +115,18 @@ impl Journal {
     }
 }
 
+/// The limits keep every record below 4 GiB.
+fn head_of(kind: Kind, length: usize) -> [u8; 5] {
+    let [first, second, third, fourth] = u32::try_from(length).unwrap_or(u32::MAX).to_le_bytes();
+    [kind as u8, first, second, third, fourth]
+}
+
 /// Appends to the present file.
 impl Sink for Context<'_> {
     fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
+        if self.journal.buffer.is_empty() {
+            self.journal.buffer.reserve(bytes.len().saturating_add(USUAL));
+        }
         for part in bytes.chunks(FRAME) {
             if self.journal.buffer.extend(part).is_err() {
                 self.flush();
@@ -127,15 +141,37 @@ impl Sink for Context<'_> {
 impl Context<'_> {
     /// Writes a record, and returns the number of the seal that will cover it.
     pub(super) fn record(&mut self, kind: Kind, content: Encoding<'_>) -> u64 {
-        // The limits keep every record below 4 GiB, and this sink takes any number of bytes.
-        let length = u32::try_from(length_of(content)).unwrap_or(u32::MAX);
-        let _ = (kind as u8, length).encode(self).and(content(self));
+        self.record_with(kind, content, &[])
+    }
+
+    /// The same for a record that ends with long bytes, which are not copied first.
+    #[cfg(feature = "alloc")]
+    pub(super) fn record_with(&mut self, kind: Kind, content: Encoding<'_>, rest: &[u8]) -> u64 {
+        let whole: Encoding<'_> = encoding!(head_of(kind, 0); |sink| content(sink));
+        let mut bytes = bytes_in(&mut self.buffers.record, usize::MAX, whole).unwrap_or_default();
+        if let Some((head, content)) = bytes.split_first_chunk_mut() {
+            *head = head_of(kind, content.len().saturating_add(rest.len()));
+        }
+        // This sink takes any number of bytes.
+        let _ = self.put(&bytes);
+        if !rest.is_empty() {
+            let _ = self.put(rest);
+        }
+        self.buffers.record.keep(&mut bytes);
+        self.journal.sealed.saturating_add(1)
+    }
+
+    #[cfg(not(feature = "alloc"))]
+    pub(super) fn record_with(&mut self, kind: Kind, content: Encoding<'_>, rest: &[u8]) -> u64 {
+        let head = head_of(kind, length_of(content).saturating_add(rest.len()));
+        let _ = self.put(&head).and(content(self)).and(self.put(rest));
         self.journal.sealed.saturating_add(1)
     }
 
     fn flush(&mut self) {
-        let (file, bytes) = (self.journal.file, take(&mut self.journal.buffer));
-        self.output(Output::Append { file, bytes });
+        let file = self.journal.file;
+        let bytes = take(&mut self.journal.buffer);
+        self.journal.buffer = self.lend(Output::Append { file, bytes }).take();
     }
 
     fn seal(&mut self) {

@@ -1,6 +1,6 @@
 //! The cryptography that a host supplies.
 
-use super::frames::Encoding;
+use super::buffers::{Encoding, write};
 use crate::codec::{Codec, NoRoom, Sink};
 use crate::group::HashFunction;
 use crate::id::Digest;
@@ -75,8 +75,16 @@ impl Keys for NoKeys {
 pub(super) fn hash<K: Keys>(kind: &str, content: Encoding<'_>) -> Digest {
     let mut hashing = Hashing::<K>::default();
     // A hasher takes any number of bytes.
-    let _ = hashing.put(kind.as_bytes()).and(content(&mut hashing));
+    let _ = hashing.put(kind.as_bytes()).and(write(content, &mut hashing));
     HashOf::finish(hashing)
+}
+
+/// The same for bytes, which need no buffer.
+pub(super) fn hash_of_bytes<K: Keys>(kind: &str, bytes: &[u8]) -> Digest {
+    let mut hasher = K::Hasher::default();
+    K::update(&mut hasher, kind.as_bytes());
+    K::update(&mut hasher, bytes);
+    Digest::new(K::finish(hasher))
 }
 
 /// The hash function of some keys, in the form that a group takes.

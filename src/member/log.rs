@@ -1,20 +1,22 @@
 //! The records and the messages of a replica.
 
+use super::buffers::Target;
 use super::encoded::{Command, Encoded};
 use super::mode::{Context, Own};
 use super::records::{Kind, Records};
 use super::{ConfigError, State};
 use crate::bounded::List;
-use crate::codec::{Codec, Malformed, NoRoom, Sink};
+use crate::codec::{Codec, Malformed, NoRoom};
 use crate::hlc;
 use crate::id::{Index, Members, Slot};
 use crate::limits::MOST;
 use crate::membership::roster;
 use crate::raft::{self, Message, Snapshot, Write};
-use crate::replica::{Entry, Header, Output, Replica};
+use crate::replica::{self, Header, Output, Replica};
 use crate::state_machine::StateMachine;
 
-pub(super) type Entries = List<Entry<Command>, { MOST.batch }>;
+pub(super) type Entry = replica::Entry<Command>;
+pub(super) type Entries = List<Entry, { MOST.batch }>;
 type Stored<'a> = (Snapshot, &'a [u8]);
 
 /// The protocol of the replica in a slot, which the entry `since` has assigned.
@@ -30,6 +32,7 @@ pub(super) fn protocol(
         seed: own.run.number ^ lan.seed,
         election_timeout,
         heartbeat: election_timeout.divided(5),
+        clock_drift: own.config.clock_drift,
         limits,
         ..lan
     };
@@ -105,7 +108,7 @@ pub(super) fn perform<S: State>(
 }
 
 fn store((snapshot, bytes): Stored<'_>, cx: &mut Context<'_>) {
-    cx.record(Kind::Snapshot, encoding!(snapshot; |sink| sink.put(bytes)));
+    cx.record_with(Kind::Snapshot, encoding!(snapshot), bytes);
 }
 
 /// A record has at most one batch of entries.
@@ -128,31 +131,37 @@ fn persist<S: State>(replica: &Replica<Encoded<S>>, mut write: Write, cx: &mut C
     record(write);
 }
 
-pub(super) fn decode_entries(mut bytes: &[u8]) -> Result<Entries, Malformed> {
+pub(super) fn decode_entries(bytes: &[u8]) -> Result<Entries, Malformed> {
     let mut entries = Entries::new();
+    read_entries(bytes, &mut entries)?;
+    Ok(entries)
+}
+
+fn read_entries(mut bytes: &[u8], entries: &mut Entries) -> Result<(), Malformed> {
     while !bytes.is_empty() {
         entries.push(Entry::decode(&mut bytes)?).map_err(|_| Malformed)?;
     }
-    Ok(entries)
+    Ok(())
 }
 
 /// Writes what travels with a header.
 pub(super) fn encode_body<S: State>(
     replica: &Replica<Encoded<S>>,
     header: &Header,
-    sink: &mut dyn Sink,
+    sink: &mut Target<'_>,
 ) -> Result<(), NoRoom> {
     replica.entries_of(header).try_for_each(|it| it.encode(sink))?;
     sink.put(replica.chunk_of(header))
 }
 
-/// The entries and the chunk in that.
+/// Reads the entries in that, and returns its chunk.
 pub(super) fn decode_body<'a>(
     header: &Header,
     bytes: &'a [u8],
-) -> Result<(Entries, &'a [u8]), Malformed> {
+    entries: &mut Entries,
+) -> Result<&'a [u8], Malformed> {
     match header.message {
-        Message::Chunk { .. } => Ok((Entries::new(), bytes)),
-        _ => Ok((decode_entries(bytes)?, &[])),
+        Message::Chunk { .. } => Ok(bytes),
+        _ => read_entries(bytes, entries).map(|()| &[][..]),
     }
 }

@@ -4,9 +4,10 @@ mod pieces;
 #[cfg(feature = "__simulator")]
 pub(super) mod view;
 
+use super::buffers::Encoding;
 use super::config::require;
 use super::encoded::{Command, Encoded, LongBytes};
-use super::frames::{Encoding, Fragment};
+use super::frames::Fragment;
 use super::journal::Written;
 use super::mode::{Context, Drive, ForMerging, MERGES, Own, Run, capacities};
 use super::records::{Kind, Records};
@@ -363,6 +364,12 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
 
     fn send_for_merging(&self, to: Slot, message: Encoding<'_>, cx: &mut Context<'_>) {
         self.inner.send_for_merging(to, message, cx);
+    }
+    fn send_for_proposals(&self, to: Slot, message: Encoding<'_>, cx: &mut Context<'_>) {
+        self.inner.send_for_proposals(to, message, cx);
+    }
+    fn state_mut(&mut self) -> &mut Encoded<M::State> {
+        self.inner.state_mut()
     }
     fn feed(
         &mut self,

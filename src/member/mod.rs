@@ -69,7 +69,7 @@
 /// Writes these values one after the other, and then what follows the semicolon.
 macro_rules! encoding {
     ($($value:expr),* $(; |$sink:ident| $rest:expr)?) => {
-        &|sink: &mut dyn crate::codec::Sink| -> Result<(), crate::codec::NoRoom> {
+        &|sink: &mut crate::member::buffers::Target<'_>| -> Result<(), crate::codec::NoRoom> {
             use crate::codec::Codec as _;
             $($value.encode(sink)?;)*
             $(let $sink = sink; $rest?;)?
@@ -78,9 +78,12 @@ macro_rules! encoding {
     };
 }
 
+mod answers;
+mod buffers;
 pub mod client;
 mod config;
 mod early;
+mod effects;
 mod encoded;
 mod founding;
 mod frames;
@@ -88,25 +91,31 @@ mod frames;
 pub mod fuzz;
 mod growth;
 mod hybrid;
+mod inspect;
 mod interface;
 mod journal;
 mod keys;
 mod log;
 mod merging;
 mod mode;
+mod proposals;
 mod raft;
+mod reads;
 mod records;
 mod requests;
 #[cfg(any(feature = "alloc", feature = "__simulator"))]
 pub(crate) mod sandbox;
+mod serve;
+mod start;
 mod step;
 mod tickets;
+mod transfer;
 mod waiting;
 mod wall_clock;
 
 pub use crate::membership::founding::NotFounded;
 pub use client::Client;
-pub use config::{Config, ConfigError, Node, Start};
+pub use config::{Config, ConfigError, Node};
 pub use encoded::State;
 pub use hybrid::Hybrid;
 pub use interface::{Bytes, Input, Output, Receipt, RecoverError, Status, Stop};
@@ -114,13 +123,11 @@ pub use keys::{Keys, NoKeys, PublicKey};
 pub use merging::Merging;
 pub use mode::Mode;
 pub use raft::Raft;
+pub use start::Start;
 
 #[cfg(doc)]
 use crate::Machine;
 use crate::id::{EntryId, NodeId};
-use crate::rules::RulesNumber;
-use crate::rules::agreement::HeldBy;
-use crate::state_machine::Position;
 use crate::time::{Instant, Now};
 use core::mem::MaybeUninit;
 use founding::Founding;
@@ -144,6 +151,7 @@ pub struct Member<M> {
     tickets: Tickets,
     early: early::Early,
     waiting: Waiting,
+    buffers: buffers::Buffers,
     /// What the host was told last.
     status: Status,
 }
@@ -224,6 +232,7 @@ impl<M: Mode> Member<M> {
             now: now.mono,
             founding: Founding::BEGUN,
             waiting: Waiting::default(),
+            buffers: buffers::Buffers::default(),
             status: Status::Starting,
         }
     }
@@ -233,75 +242,5 @@ impl<M: Mode> Member<M> {
         self.mode.recover(now, &self.own, records)?;
         let has_entry = self.mode.replica().raft().log().last() > EntryId::ZERO;
         self.founding.recover(&self.own, records, has_entry)
-    }
-
-    /// Whether the member takes part.
-    pub const fn status(&self) -> Status {
-        self.status
-    }
-
-    /// The state with the commands that this member has applied. It may be old, except after [`Output::Readable`].
-    pub fn state(&self) -> &M::State {
-        &self.mode.replica().state().inner
-    }
-
-    /// The last entry that this member has applied.
-    pub fn applied(&self) -> Position {
-        self.mode.replica().applied()
-    }
-
-    /// The [group's time](crate::replica::Replica::time) at present, as this member knows it. Compare timestamps with this, and not with a
-    /// wall clock.
-    pub fn time(&self, now: Now) -> crate::hlc::Stamp {
-        self.mode.replica().time(now)
-    }
-
-    /// The leader of Raft, if this member knows one.
-    pub fn leader(&self) -> Option<NodeId> {
-        self.mode.node_at(self.mode.replica().raft().leader()?)
-    }
-
-    /// The primary of PBFT, if the group has one and this member takes part in its view.
-    pub fn primary(&self) -> Option<NodeId> {
-        self.mode.node_at(self.mode.primary()?)
-    }
-
-    /// The group's [rules number](crate::rules), as of the last entry that this member has applied.
-    pub fn rules_number(&self) -> RulesNumber {
-        self.mode.replica().state().edition().rules
-    }
-
-    /// The group's [version](crate::StateMachine::newest_version) of the application, as of that entry.
-    pub fn group_version(&self) -> u32 {
-        self.mode.replica().state().edition().version
-    }
-
-    /// The limit of the state in bytes, as of that entry. On a board its last eighth may be a reserve. See [`Config::with_state_limit`].
-    pub fn state_limit(&self) -> usize {
-        self.mode.replica().state_limit()
-    }
-
-    /// The members that keep the group from the rules, the version or the limit of this program. Each is silent, has an older program, or
-    /// [keeps](crate::rules::Policy::Keep) what the group has.
-    pub fn upgrade_held_by(&self) -> impl Iterator<Item = NodeId> {
-        let HeldBy { rules, version, state_limit } = self.mode.held_by();
-        rules.and(version).and(state_limit).iter().filter_map(|it| self.mode.node_at(it))
-    }
-
-    /// The nodes that are added and do not vote yet, as far as this member knows. One that stays here does not run, cannot reach the members,
-    /// or has another key than the operator has named. It counts toward no quorum, and is removed like a member.
-    pub fn pending(&self) -> impl Iterator<Item = NodeId> {
-        let all = self.mode.pending();
-        (0..all.len()).filter_map(move |it| all.get(it).copied())
-    }
-
-    /// The members that vote, as far as this one knows.
-    pub fn voters(&self) -> impl Iterator<Item = NodeId> {
-        let raft = self.mode.replica().raft();
-        let mut voters = raft.configuration().electorate();
-        if !raft.is_meant_by(raft.log().configured()) {
-            voters = voters.without(raft.config().me);
-        }
-        voters.iter().filter_map(|it| self.mode.node_at(it))
     }
 }

@@ -1,7 +1,8 @@
 //! What differs between the kinds of members, and what each kind may use in a step.
 
+use super::buffers::{Buffers, Encoding, Spare};
 use super::encoded::{Command, Encoded};
-use super::frames::{Encoding, Fragment};
+use super::frames::Fragment;
 use super::journal::{Journal, Written};
 use super::records::{Kind, Records};
 use super::requests::{Caller, MemberList, NeedEnd, Reply};
@@ -17,6 +18,7 @@ use crate::replica::{self, Replica};
 use crate::rng::Rng;
 use crate::rules::RulesNumber;
 use crate::rules::agreement::HeldBy;
+use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now};
 
 /// The protocols of a member: [`Raft`](super::Raft), [`Hybrid`](super::Hybrid), or one of them in [`Merging`](super::Merging). A program
@@ -28,6 +30,9 @@ pub trait Mode: Drive<<Self as Mode>::State, <Self as Mode>::Keys> {
     /// The member's keys.
     type Keys: Keys;
 }
+
+pub(super) type CommandOf<M> = <<M as Mode>::State as StateMachine>::Command;
+pub(super) type ResponseOf<M> = <<M as Mode>::State as StateMachine>::Response;
 
 /// The format of the files.
 const FORMAT: u8 = 1;
@@ -83,7 +88,11 @@ pub(super) trait Drive<S: State, K>: Sized {
     ) -> Result<ForMerging<'a>, Malformed>;
     /// Sends what the other member's `hear` returns.
     fn send_for_merging(&self, to: Slot, message: Encoding<'_>, cx: &mut Context<'_>);
-    /// Gives the replica requests or a read.
+    /// Sends what the other member gives to [`proposals::hear`](super::proposals::hear).
+    fn send_for_proposals(&self, to: Slot, message: Encoding<'_>, cx: &mut Context<'_>);
+    /// Only for its [effects](super::effects), which no snapshot has.
+    fn state_mut(&mut self) -> &mut Encoded<S>;
+    /// Gives the replica requests, a read or a transfer.
     fn feed(
         &mut self,
         input: replica::Input<'_, Command>,
@@ -219,7 +228,8 @@ pub(super) struct Context<'a> {
     pub(super) own: &'a Own,
     pub(super) journal: &'a mut Journal,
     pub(super) waiting: &'a mut Waiting,
-    pub(super) out: &'a mut dyn FnMut(Output),
+    pub(super) buffers: &'a mut Buffers,
+    pub(super) out: &'a mut dyn FnMut(Output) -> Spare,
     /// Whether the step cannot be completed. Nothing leaves the member from then on, so no further seal covers the step's records.
     pub(super) has_halted: bool,
     pub(super) order: super::early::Order,
@@ -227,9 +237,13 @@ pub(super) struct Context<'a> {
 
 impl Context<'_> {
     pub(super) fn output(&mut self, output: Output) {
-        if !self.has_halted {
-            (self.out)(output);
-        }
+        self.lend(output);
+    }
+
+    /// The same for an output with bytes. Returns their room, if the host has only borrowed them.
+    #[inline]
+    pub(super) fn lend(&mut self, output: Output) -> Spare {
+        if self.has_halted { Spare::default() } else { (self.out)(output) }
     }
 
     #[cfg_attr(not(feature = "alloc"), inline(never))]

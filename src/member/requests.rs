@@ -3,11 +3,10 @@
 //! A request is the group's fingerprint, an [`Attempt`], an [`Ask`], and then its command. An answer is the attempt, a [`Reply`], and then
 //! its response.
 
-use super::frames::{Encoding, bytes_of};
+use super::buffers::Encoding;
 use super::keys::hash;
-use super::mode::Context;
 use super::tickets::Ticket;
-use super::{Config, Keys, Output, PublicKey};
+use super::{Config, Keys, PublicKey};
 use crate::bounded::List;
 use crate::id::{ClientId, Digest, Index, NodeId};
 pub(super) use crate::limits::DECREE;
@@ -228,22 +227,7 @@ pub(super) struct Caller {
     pub(super) attempt: Attempt,
 }
 
-impl Context<'_> {
-    pub(super) fn reply(&mut self, to: Caller, reply: Reply) {
-        self.answer(to, encoding!(reply));
-    }
-
-    /// Answers with the response of the state machine.
-    pub(super) fn respond(&mut self, to: Caller, response: Option<impl crate::codec::Codec>) {
-        let verdict = Verdict::Applied(response);
-        if !self.answer(to, encoding!(Reply::Done, verdict)) {
-            self.answer(to, encoding!(Reply::Done, Verdict::<()>::TooLong));
-        }
-    }
-
-    /// Returns whether the answer has fitted into a frame.
-    pub(super) fn answer(&mut self, to: Caller, answer: Encoding<'_>) -> bool {
-        let bytes = bytes_of(self.own.config.frame, encoding!(to.attempt; |sink| answer(sink)));
-        bytes.map(|bytes| self.output(Output::Answer { to: to.address, bytes })).is_some()
-    }
+impl Caller {
+    /// A member whose host has proposed a command. It gets no reply, because it sees the outcome in its own log.
+    pub(super) const PROPOSER: Self = Self { address: u64::MAX, attempt: Attempt::NONE };
 }

@@ -1,21 +1,19 @@
 //! A step of a member.
 
+use super::buffers::Spare;
 use super::early::{Early, Order};
-use super::encoded::Command;
 use super::founding::{self, Founding};
 use super::frames::{Fragment, Head};
 use super::journal::Journal;
 use super::mode::{Context, Own, Run};
-use super::requests::{Ask, Caller, Reply, Unfit, WITH_END, WITH_MEMBERS, WITH_ROOM};
-use super::tickets::{Admission, Tickets};
-use super::{Input, Member, Mode, Output, Status};
-use crate::bounded::List;
-use crate::codec::{Codec, Malformed, decode_all};
+use super::serve::serve;
+use super::{Input, Member, Mode, Output, Status, effects, proposals};
+use crate::codec::{Codec, Malformed};
 use crate::event::{Event, Ignored, SteppedDown};
 use crate::id::NodeId;
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::raft::DISK_PATIENCE;
-use crate::replica::{self, Request};
+use crate::replica;
 use crate::time::{Instant, Now};
 
 impl<M: Mode> Machine for Member<M> {
@@ -29,7 +27,13 @@ impl<M: Mode> Machine for Member<M> {
         out: &mut X,
     ) -> Result<(), Refused> {
         check_outbox(out, self.max_outputs())?;
-        self.take_step(now, input, &mut |it| out.push(it))
+        self.take_step(now, input, &mut |it| {
+            if out.perform(&it) {
+                return it.into_spare();
+            }
+            out.push(it);
+            Spare::default()
+        })
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -45,6 +49,7 @@ impl<M: Mode> Machine for Member<M> {
                     .into_iter()
                     .chain(gives_up_at)
                     .chain(self.early.deadline())
+                    .chain(self.waiting.proposals.deadline(&self.own))
                     .chain(self.founding.deadline())
                     .min()
             }
@@ -62,14 +67,16 @@ impl<M: Mode> Member<M> {
         &mut self,
         now: Now,
         input: Input<'_>,
-        out: &mut dyn FnMut(Output),
+        out: &mut dyn FnMut(Output) -> Spare,
     ) -> Result<(), Refused> {
-        let Self { mode, own, founding, journal, tickets, early, waiting, status, .. } = self;
+        let Self { mode, own, founding, journal, tickets, early, waiting, buffers, status, .. } =
+            self;
         let cx = &mut Context {
             now: Now { mono: now.mono.max(self.now), ..now },
             own,
             journal,
             waiting,
+            buffers,
             out,
             has_halted: false,
             order: Order::MustTake,
@@ -87,7 +94,8 @@ impl<M: Mode> Member<M> {
             (Input::Read(number), Status::Running) => cx.read(mode, number)?,
             (Input::Remove(node), Status::Running) => mode.remove(node, None)?,
             (Input::Replace { old, new }, Status::Running) => mode.remove(old, Some(new))?,
-            (Input::Read(_) | Input::Remove(_) | Input::Replace { .. }, _) => {
+            (Input::Transfer(to), Status::Running) => cx.begin_transfer(mode, to)?,
+            (Input::Read(_) | Input::Remove(_) | Input::Replace { .. } | Input::Transfer(_), _) => {
                 return Err(Refused::NotLeader { leader: None });
             }
             (Input::Found, _) => founding.found(cx)?,
@@ -116,6 +124,7 @@ impl<M: Mode> Member<M> {
             if founding.has_begun() {
                 mode.settle(cx);
             }
+            proposals::send(mode, cx);
             if cx.submit(mode) && founding.has_begun() {
                 mode.settle(cx);
             }
@@ -123,6 +132,10 @@ impl<M: Mode> Member<M> {
         }
         // The replica's log may be ahead of such a state, and what the step has concluded from both is wrong. So it ends like a crash.
         let unusable = mode.why_unusable().or(cx.waiting.trials.why_unusable());
+        let is_running = unusable.is_none() && mode.status() == Status::Running;
+        cx.follow_transfer(mode, is_running);
+        proposals::follow(mode, is_running, cx);
+        effects::report(mode, unusable.is_none(), cx);
         if unusable.is_some() {
             cx.give_up();
             founding.give_up(cx);
@@ -169,7 +182,7 @@ fn await_last_sync(
 ) -> Result<(), Refused> {
     match input {
         Input::Synced(receipt) => cx.confirm_last(receipt),
-        Input::Read(_) | Input::Remove(_) | Input::Replace { .. } => {
+        Input::Read(_) | Input::Remove(_) | Input::Replace { .. } | Input::Transfer(_) => {
             return Err(Refused::NotLeader { leader: None });
         }
         Input::Found => return Err(Refused::Stopped),
@@ -194,11 +207,12 @@ fn disk_deadline(mode: &impl Mode, journal: &Journal, own: &Own) -> Option<Insta
 fn step_down(mode: &mut impl Mode, cx: &mut Context<'_>) {
     let out = &mut |it| match it {
         Output::Event(Event::SteppedDown { term, why: SteppedDown::Asked }) => {
-            (cx.out)(Output::Event(Event::SteppedDown { term, why: SteppedDown::DiskSilent }));
+            (cx.out)(Output::Event(Event::SteppedDown { term, why: SteppedDown::DiskSilent }))
         }
         other => (cx.out)(other),
     };
-    let inner = &mut Context { journal: cx.journal, waiting: cx.waiting, out, ..*cx };
+    let inner =
+        &mut Context { journal: cx.journal, waiting: cx.waiting, buffers: cx.buffers, out, ..*cx };
     let _ = mode.feed(replica::Input::StepDown, inner);
     cx.has_halted = inner.has_halted;
 }
@@ -236,71 +250,4 @@ fn receive_fragment(
         mode.hear(from, message, cx)?;
     }
     Ok(())
-}
-
-/// Handles a client's request.
-#[cfg_attr(not(feature = "alloc"), inline(never))]
-fn serve(
-    mode: &mut impl Mode,
-    tickets: &mut Tickets,
-    (address, mut bytes): (u64, &[u8]),
-    cx: &mut Context<'_>,
-) -> Result<(), Malformed> {
-    let (group, attempt, ask): (u64, _, Ask) = Codec::decode(&mut bytes)?;
-    let from = Caller { address, attempt };
-    let admission = ask.ticket().map(|it| tickets.admit(attempt, it));
-    let is_new = admission == Some(Admission::First) && !matches!(ask, Ask::Open(..));
-    let objection = is_new.then(|| mode.replica().state().admit(bytes).err()).flatten();
-    let command = List::copy_of(bytes).filter(|it| it.len() <= cx.own.config.longest_command());
-    match (ask, admission, command, objection) {
-        _ if group != cx.own.fingerprint => cx.reply(from, Reply::Foreign),
-        (Ask::Ticket, ..) if bytes.first() == Some(&WITH_END) => {
-            let (_, need): (u8, _) = decode_all(bytes)?;
-            mode.serve_end(from, need, cx);
-        }
-        (Ask::Ticket, ..) if bytes == WITH_ROOM && !mode.invite(cx) => {
-            cx.reply(from, Reply::Crowded);
-        }
-        (Ask::Ticket, ..) => {
-            let reply = Reply::Ticket { ticket: tickets.issue(), is_degraded: mode.is_degraded() };
-            match mode.member_list(cx.own).filter(|_| bytes == WITH_MEMBERS) {
-                Some(list) => _ = cx.answer(from, encoding!(reply, list)),
-                None => cx.reply(from, reply),
-            }
-        }
-        (Ask::Signed, ..) => mode.take_signed(from, bytes, cx),
-        (.., None, _) => cx.reply(from, Reply::Rejected),
-        (_, Some(Admission::Forgotten), ..) => cx.reply(from, Reply::Unknown),
-        (.., Some(Unfit::TooNew)) => refuse_as_too_new(mode, from, ask, cx),
-        (Ask::Unmerged(_), Some(it @ (Admission::First | Admission::Repeated)), ..) => {
-            mode.take_unmerged(from, bytes, it == Admission::Repeated, cx);
-        }
-        (_, Some(Admission::First), ..) if cx.refuses_for_size(mode, (from, ask), bytes) => {}
-        (Ask::Open(_, client), Some(Admission::First), ..) => {
-            cx.hold(from, Request::Open { client });
-        }
-        (Ask::Command(_, client, sequence), Some(Admission::First), Some(it), _) => {
-            // A later release might read invalid bytes as a command, after the client was told that they have no effect.
-            let command = objection.map_or(Command::Whole(it), |_| Command::NOTHING);
-            cx.hold(from, Request::Command { client, sequence, command });
-        }
-        // The first copy, or a later attempt, gets the answer.
-        _ => {}
-    }
-    Ok(())
-}
-
-/// Answers a command that needs a higher version. Only a member that could have taken it has the last word, because any other one may
-/// have an older state.
-fn refuse_as_too_new(mode: &impl Mode, to: Caller, ask: Ask, cx: &mut Context<'_>) {
-    let replica = mode.replica();
-    if matches!(ask, Ask::Unmerged(_))
-        || (replica.leads_and_is_current() && !mode.expects_version())
-    {
-        cx.answer(to, encoding!(Reply::Rejected, Unfit::TooNew));
-    } else if replica.raft().leads() {
-        cx.reply(to, Reply::Busy);
-    } else {
-        cx.reply(to, Reply::NotLeader(replica.raft().leader().and_then(|it| mode.node_at(it))));
-    }
 }

@@ -1,4 +1,4 @@
-//! The normal commands and the reads that wait for the replica.
+//! The normal commands that wait for the replica.
 //!
 //! A leader takes only so many commands into its log at once as the group commits without delay. Otherwise one long write or a full link
 //! would hold its heartbeats back. The other commands wait here, which costs less than to refuse them and to hear them again. The leader
@@ -8,15 +8,17 @@
 use super::encoded::{Command, Encoded};
 use super::growth::Trials;
 use super::mode::Context;
+use super::proposals::Proposals;
+use super::reads::Reads;
 use super::requests::{Caller, Reply};
+use super::transfer::Transfer;
 use super::wall_clock::WallClockWatch;
-use super::{Mode, Output, State};
+use super::{Mode, State};
 use crate::bounded::{List, Ring};
 use crate::id::{ClientId, Index};
-use crate::limits::{IS_INLINE, Limit, MOST};
+use crate::limits::{IS_INLINE, MOST};
 use crate::machine::Refused;
 use crate::pace::Window;
-use crate::raft::Read;
 use crate::replica::{self, Outcome, Replica, Request, client_behind};
 use crate::time::Instant;
 
@@ -40,9 +42,9 @@ pub(super) struct Waiting {
     is_submitting: bool,
     logged: Ring<(Index, Waiter), { MOST.entries }>,
     window: Window,
-    /// The host's number of the read that begins in this step, and the reads that have begun.
-    next_read: u64,
-    reads: Ring<(Read, u64), { MOST.window }>,
+    pub(super) reads: Reads,
+    pub(super) proposals: Proposals,
+    pub(super) transfer: Option<Transfer>,
     pub(super) trials: Trials,
     pub(super) wall_clock: WallClockWatch,
 }
@@ -60,6 +62,18 @@ impl Waiting {
 
     fn room(&self) -> usize {
         self.most_logged().saturating_sub(self.logged.len())
+    }
+
+    /// How many more requests can wait.
+    pub(super) fn room_to_hold(&self) -> usize {
+        MOST.batch.saturating_sub(self.held.len())
+    }
+
+    /// The number of a session's last command that waits here, for the log or in it.
+    pub(super) fn last_of(&self, session: ClientId) -> Option<u64> {
+        let logged = (0..self.logged.len()).rev().filter_map(|at| self.logged.get(at));
+        let mut all = self.callers.iter().rev().chain(logged.map(|it| &it.1));
+        all.find(|it| it.1 == session).map(|it| it.2)
     }
 
     fn forget_first(&mut self, count: usize) {
@@ -151,24 +165,13 @@ impl Context<'_> {
         true
     }
 
-    pub(super) fn read(&mut self, mode: &mut impl Mode, number: u64) -> Result<(), Refused> {
-        if self.waiting.reads.room() == 0 {
-            return Err(Refused::Full(Limit::Requests));
-        }
-        self.waiting.next_read = number;
-        let result = mode.feed(replica::Input::Read, self);
-        self.waiting.next_read = 0;
-        result
-    }
-
     /// Handles an output of the replica that concerns clients.
     pub(super) fn follow<S: State>(
         &mut self,
         replica: &Replica<Encoded<S>>,
         output: replica::Output,
     ) {
-        let Waiting { callers, is_submitting, logged, window, next_read, reads, .. } =
-            &mut *self.waiting;
+        let Waiting { callers, is_submitting, logged, window, .. } = &mut *self.waiting;
         match output {
             replica::Output::Submitted { first, count } if core::mem::take(is_submitting) => {
                 window.sent(self.now.mono, first.index.number());
@@ -184,6 +187,9 @@ impl Context<'_> {
                     self.waiting.logged.get(0).filter(|it| it.0 <= index)
                 {
                     self.waiting.logged.pop_front();
+                    if to == Caller::PROPOSER {
+                        continue;
+                    }
                     match replica.outcome(client, sequence) {
                         Outcome::Done(response) => self.respond(to, response.clone()),
                         Outcome::Opened => self.reply(to, Reply::Opened),
@@ -193,10 +199,7 @@ impl Context<'_> {
                 }
             }
             replica::Output::Following { .. } => self.give_up(),
-            replica::Output::Reading { read } => _ = reads.push((read, *next_read)),
-            replica::Output::Readable { read } => self.end_reads(Some(read), Output::Readable),
-            replica::Output::Unreadable { read } => self.end_reads(Some(read), Output::Unreadable),
-            _ => {}
+            other => self.follow_reads(replica, other),
         }
     }
 
@@ -223,15 +226,6 @@ impl Context<'_> {
         while let Some((_, (to, ..))) = self.waiting.logged.pop_front() {
             self.reply(to, Reply::Unknown);
         }
-        self.end_reads(None, Output::Unreadable);
-    }
-
-    fn end_reads(&mut self, last: Option<Read>, output: fn(u64) -> Output) {
-        while let Some(&(_, number)) =
-            self.waiting.reads.get(0).filter(|it| last.is_none_or(|last| it.0 <= last))
-        {
-            self.waiting.reads.pop_front();
-            self.output(output(number));
-        }
+        self.give_up_reads();
     }
 }

@@ -23,6 +23,11 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
+    /// The number of the last command that a session has applied, or zero.
+    pub(crate) fn last_sequence(&self, session: ClientId) -> u64 {
+        self.sessions.get(session).map_or(0, |it| it.sequence)
+    }
+
     /// Whether this replica leads, and has applied all that earlier leaders have committed.
     pub(crate) fn leads_and_is_current(&self) -> bool {
         self.raft.leads() && self.applied.entry.term == self.raft.term()

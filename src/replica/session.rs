@@ -38,7 +38,7 @@ pub(crate) const fn client_behind(session: ClientId) -> Option<ClientId> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Session<R> {
     /// The number of the last command, or zero.
-    sequence: u64,
+    pub(super) sequence: u64,
     /// The response to the last command.
     pub(super) response: Option<R>,
     /// The index of the client's last entry.

@@ -6,7 +6,8 @@ mod chain;
 mod normal;
 mod signed;
 
-use super::frames::{Encoding, bytes_of};
+use super::buffers::{Encoding, bytes_of};
+use super::encoded::CommandBytes;
 use super::requests::{Ask, Attempt, CRITICAL, Change, Reply, Unfit, Verdict};
 use super::{Bytes, Config, ConfigError, Keys, NoKeys, PublicKey, State};
 use crate::client::broadcast;
@@ -126,6 +127,8 @@ pub enum Refusal {
     StateTooLarge,
     /// Too few of the nodes that would be the members of a hybrid group have answered, so the change would stop the group.
     WouldStop,
+    /// The command is [too long](Config::longest_command).
+    TooLong,
 }
 
 impl fmt::Display for Refusal {
@@ -137,6 +140,7 @@ impl fmt::Display for Refusal {
             Self::TooNew => "the command needs a higher version than the group has; upgrade and start the members that `Member::upgrade_held_by` names",
             Self::StateTooLarge => "the state is larger than its limit; send commands that remove something from it, or give all members a higher limit with `Config::with_state_limit`",
             Self::WouldStop => "after this change no quorum would run; start the members that are down, or remove those first; a new node must run with the key that you give, and with this release",
+            Self::TooLong => "the command is longer than `Config::longest_command`; send a shorter one, or found the group with larger frames",
             Self::OtherConfig => "the members have another configuration; give the client theirs",
             Self::UnknownKey => "the members do not know this client's key; list it with `Config::with_client`",
             Self::Council(Answer::Full | Answer::Overtaken) => "other requests or changes are under way; ask again, and start or remove the nodes that stay in `Member::pending`",
@@ -151,7 +155,7 @@ impl fmt::Display for Refusal {
 impl core::error::Error for Refusal {}
 
 impl Unfit {
-    const fn refusal(self) -> Refusal {
+    pub(super) const fn refusal(self) -> Refusal {
         match self {
             Self::Invalid => Refusal::Invalid,
             Self::TooNew => Refusal::TooNew,
@@ -310,7 +314,7 @@ impl<S: State, K: Keys> Machine for Client<S, K> {
             self.hear(now, from, bytes, out);
         }
         let cx = &mut Context { now, own: &self.own, out };
-        let encode = |most: usize, it: Encoding<'_>| {
+        let encode = |most: usize, it: Encoding<'_>| -> Result<CommandBytes, Limit> {
             bytes_of(most.min(self.own.config.longest_command()), it).ok_or(Limit::BatchBytes)
         };
         let is_operator = self.signing.as_ref().is_some_and(|it| it.id == OPERATOR);
@@ -324,16 +328,16 @@ impl<S: State, K: Keys> Machine for Client<S, K> {
                 self.normal.ask(encode(usize::MAX, encoding!(it))?, true, cx);
             }
             (Input::Ask(Request::Critical(it)), Some(to)) if !is_operator => {
-                to.ask(encode(CRITICAL, encoding!(it))?, cx);
+                to.ask(&encode(CRITICAL, encoding!(it))?, cx);
             }
             (Input::Ask(&Request::Add(node, key)), Some(to)) if is_operator => {
-                to.ask(encode(CRITICAL, encoding!(Change::Add(node, key)))?, cx);
+                to.ask(&encode(CRITICAL, encoding!(Change::Add(node, key)))?, cx);
             }
             (Input::Ask(&Request::Remove(node)), Some(to)) if is_operator => {
-                to.ask(encode(CRITICAL, encoding!(Change::Remove(node)))?, cx);
+                to.ask(&encode(CRITICAL, encoding!(Change::Remove(node)))?, cx);
             }
             (Input::Ask(&Request::Replace { old, new, key }), Some(to)) if is_operator => {
-                to.ask(encode(CRITICAL, encoding!(Change::Replace { old, new, key }))?, cx);
+                to.ask(&encode(CRITICAL, encoding!(Change::Replace { old, new, key }))?, cx);
                 to.needs_rules_8 = true;
             }
             (Input::Ask(_), _) => return Err(Refused::Meaningless),

@@ -13,9 +13,9 @@ use crate::hlc::Stamp;
 use crate::id::{ClientId, Digest, EntryId, Members, NodeId, Slot};
 use crate::limits::MOST;
 use crate::machine::Machine;
+use crate::member::buffers::bytes_of;
 use crate::member::config::slot_among;
-use crate::member::encoded::{Command, CommandBytes};
-use crate::member::frames::bytes_of;
+use crate::member::encoded::{Command, SharedCommand};
 use crate::member::requests::{
     Ask, Attempt, DECREE, Reply, SignedDecree, Verdict, WITH_ROOM, identity, name_of_answer,
 };
@@ -101,8 +101,9 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
         self.round.as_ref().and(self.machine.deadline())
     }
 
-    pub(super) fn ask(&mut self, command: CommandBytes, cx: &mut Context<'_, R>) {
-        let decree = Decree::Critical(Command::Whole(command));
+    pub(super) fn ask(&mut self, command: &[u8], cx: &mut Context<'_, R>) {
+        let command = SharedCommand::copy_of(command).map_or(Command::NOTHING, Command::Whole);
+        let decree = Decree::Critical(command);
         self.decree = bytes_of(DECREE, encoding!(decree)).unwrap_or_default();
         self.refusal = None;
         self.needs_rules_8 = false;

@@ -18,8 +18,8 @@ use crate::group::wiring::Governing;
 use crate::group::{Decree, OPERATOR};
 use crate::id::{ClientId, Digest, Members, Slot};
 use crate::limits::FRAME;
+use crate::member::buffers::{Encoding, bytes_of};
 use crate::member::encoded::Command;
-use crate::member::frames::{Encoding, bytes_of};
 use crate::member::mode::Context;
 use crate::member::records::Kind;
 use crate::member::requests::{SignedDecree, Verdict};
@@ -80,7 +80,7 @@ pub(super) struct CouncilHost<'a, 'b, K: Keys> {
 }
 
 pub(super) fn record_state(checkpoint: Checkpoint, state: &[u8], cx: &mut Context<'_>) {
-    cx.record(Kind::CouncilState, encoding!(checkpoint; |sink| sink.put(state)));
+    cx.record_with(Kind::CouncilState, encoding!(checkpoint), state);
 }
 
 impl<K: Keys> Host<Constitution<K>, K::Proof, SignedDecree<K::Proof>> for CouncilHost<'_, '_, K> {

@@ -14,8 +14,8 @@ use crate::group::wiring::{Governing, Wiring};
 use crate::group::{Answer, OPERATOR, client_of};
 use crate::id::{ClientId, Digest, EntryId, Index, Slot};
 use crate::limits::MOST;
+use crate::member::buffers::Encoding;
 use crate::member::encoded::Command;
-use crate::member::frames::Encoding;
 use crate::member::growth::Room;
 use crate::member::mode::{Context, Drive};
 use crate::member::requests::{

@@ -8,10 +8,10 @@ use crate::council::{Request, Work};
 use crate::group::{Decree, OPERATOR, client_of};
 use crate::id::{ClientId, Digest, NodeId, Slot};
 use crate::limits::{MOST, PAYLOAD};
+use crate::member::buffers::bytes_of;
 use crate::member::config::{Nodes, slot_among};
 use crate::member::encoded::Command;
-use crate::member::frames::bytes_of;
-use crate::member::keys::hash;
+use crate::member::keys::{hash, hash_of_bytes};
 use crate::member::requests::{CRITICAL, SignedDecree};
 use crate::member::{Config, Keys, PublicKey};
 use crate::pbft::{Scope, Statement};
@@ -31,11 +31,11 @@ pub(super) struct Keyring<K> {
 }
 
 pub(super) fn payload_digest<K: Keys>(bytes: &[u8]) -> Digest {
-    hash::<K>("payload:", &|sink| sink.put(bytes))
+    hash_of_bytes::<K>("payload:", bytes)
 }
 
 pub(super) fn state_digest<K: Keys>(bytes: &[u8]) -> Digest {
-    hash::<K>("state:", &|sink| sink.put(bytes))
+    hash_of_bytes::<K>("state:", bytes)
 }
 
 /// What a member signs for a statement.

@@ -10,15 +10,14 @@ use crate::event::{Event, Ignored};
 use crate::group::wiring::{Place, StateChunk};
 use crate::group::{Checkpoint, Fetch, Group, HeldBack, Input, Output, Segment};
 use crate::id::{Members, NodeId, Slot};
-use crate::limits::{MOST, inline};
 use crate::machine::{Collect, Machine, Refused};
+use crate::member::buffers::{Encoding, bytes_of};
 use crate::member::config::slot_among;
 use crate::member::encoded::{Command, Encoded};
-use crate::member::frames::{Encoding, bytes_of};
 use crate::member::keys::HashOf;
 use crate::member::mode::{Context, ForMerging, Run};
 use crate::member::requests::DECREE;
-use crate::member::{Keys, State, log};
+use crate::member::{Keys, State, log, proposals};
 use crate::raft;
 use crate::replica::{self, Entry, Header};
 use crate::transfer::Next;
@@ -56,6 +55,8 @@ pub(super) enum Topic {
     /// Asks a pending node to show that it can take part; and its answer.
     Challenge,
     Proof,
+    /// A message about [proposals] follows. It needs rules 8.
+    Proposals,
 }
 
 crate::impl_codec!(enum Topic {
@@ -78,6 +79,7 @@ crate::impl_codec!(enum Topic {
     16 => OlderEnds,
     17 => Challenge,
     18 => Proof,
+    19 => Proposals,
 });
 
 /// The outputs of the group that wait for the end of the step.
@@ -109,8 +111,7 @@ pub(super) fn step_group<S: State, K: Keys>(
     input: Input<'_, Command, HashOf<K>>,
     cx: &mut Context<'_>,
 ) -> Result<(), Refused> {
-    // Room for the most outputs of one step of the replica, and for the group's own. `max_outputs` would take six times as much stack.
-    let mut outputs = List::<_, { inline(6 * MOST.members + 28) }>::new();
+    let mut outputs = cx.buffers.of_group.take();
     let result = group.step(cx.now, input, &mut Collect(&mut outputs, |it| cx.event(it)));
     cx.has_halted |= outputs.is_full();
     apart(|| {
@@ -142,6 +143,7 @@ pub(super) fn step_group<S: State, K: Keys>(
             }
         }
     });
+    cx.buffers.of_group.keep(&mut outputs);
     result
 }
 
@@ -231,7 +233,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                     .fetched_from(from)
                     .is_some_and(|last| cx.holds_back(it.after.index, last)) => {}
             Topic::Log(header) => {
-                let (entries, chunk) = log::decode_body(&header, bytes)?;
+                let mut entries = cx.buffers.entries.take();
+                let chunk = log::decode_body(&header, bytes, &mut entries)?;
                 if !self.admits_entries(&header, &entries) {
                     cx.event(Event::Ignored { from, why: Ignored::Impossible });
                     return Ok(());
@@ -245,7 +248,9 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                     }),
                     cx,
                 );
+                cx.buffers.entries.keep(&mut entries);
             }
+            Topic::Proposals => proposals::hear(self, from, bytes, cx)?,
             Topic::HeldBack(word) => _ = self.step(Input::HeldBack { from, word }, cx),
             Topic::Fetch(request) => _ = self.step(Input::Fetch { from, request }, cx),
             Topic::Segment(segment) => {

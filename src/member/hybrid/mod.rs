@@ -22,8 +22,9 @@ mod tests;
 mod trust;
 mod upgrade;
 
+use super::buffers::Encoding;
 use super::encoded::{Command, Encoded};
-use super::frames::{Encoding, Fragment, Fragments};
+use super::frames::{Fragment, Fragments};
 use super::journal::Written;
 use super::mode::{Context, Drive, ForMerging, Own, Run, capacities};
 use super::records::Records;
@@ -211,6 +212,9 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
         keys: Option<K>,
         records: Records<'_>,
     ) -> Result<Self::Seed, RecoverError> {
+        if own.config.clock_drift.is_some() {
+            return Err(super::ConfigError::Unused.into());
+        }
         recovery::Seed::new(own, keys.ok_or(super::ConfigError::Keys)?, records)
     }
 
@@ -264,6 +268,14 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
 
     fn send_for_merging(&self, to: Slot, message: Encoding<'_>, cx: &mut Context<'_>) {
         self.constitution().send(Members::only(to), Topic::Merging, message, cx);
+    }
+
+    fn send_for_proposals(&self, to: Slot, message: Encoding<'_>, cx: &mut Context<'_>) {
+        self.constitution().send(Members::only(to), Topic::Proposals, message, cx);
+    }
+
+    fn state_mut(&mut self) -> &mut Encoded<S> {
+        self.group.replica_mut().first_state()
     }
 
     fn feed(

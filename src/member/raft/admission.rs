@@ -6,7 +6,7 @@ use super::{End, Phase, Raft};
 use crate::bounded::List;
 use crate::id::{EntryId, Index, NodeId, Slot};
 use crate::member::State;
-use crate::member::frames::Encoding;
+use crate::member::buffers::Encoding;
 use crate::member::mode::{Context, Run};
 use crate::member::records::Kind;
 use crate::membership::gate::{

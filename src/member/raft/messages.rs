@@ -57,6 +57,8 @@ pub(super) enum Content {
     Remove(NodeId, Index),
     /// Tells the leader that a node which may apply soon is to replace a member.
     Succession(Removal),
+    /// A message about [proposals](crate::member::proposals) follows. It needs rules 8.
+    Proposals,
 }
 
 /// A message of the [agreement](crate::rules::agreement) follows this. A program with rules 7 takes it for a late request, and ignores it.
@@ -91,7 +93,7 @@ impl_codec!(struct Envelope { to, identity, stored });
 impl_codec!(struct Answer { to, by, refusal, has_applied, standing });
 impl_codec!(enum HasLeft { 0 => ForGood });
 impl_codec!(struct Seat { identity, slot, since, page });
-impl_codec!(enum Content { 0 => Raft(header), 1 => Merging, 2 => Applicant(node), 3 => Remove(node, roster), 4 => Succession(removal) });
+impl_codec!(enum Content { 0 => Raft(header), 1 => Merging, 2 => Applicant(node), 3 => Remove(node, roster), 4 => Succession(removal), 5 => Proposals });
 impl_codec!(enum Message {
     0 => Linked(envelope, content),
     1 => Knock,

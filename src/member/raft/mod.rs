@@ -10,17 +10,18 @@ mod roster;
 pub(super) mod tap;
 mod upgrade;
 
+use super::buffers::Encoding;
 use super::encoded::{Command, Encoded};
-use super::frames::{Encoding, Fragment, Fragments};
+use super::frames::{Fragment, Fragments};
 use super::journal::Written;
 use super::mode::{Context, Drive, ForMerging, Own, Run};
 use super::records::{Kind, Records};
 use super::requests::MemberList;
-use super::{ConfigError, Mode, NoKeys, RecoverError, State, Status, Stop, log};
+use super::{ConfigError, Mode, NoKeys, RecoverError, State, Status, Stop, log, proposals};
 use crate::bounded::{List, Map};
 use crate::codec::{Codec, Malformed, decode_all};
 use crate::id::{EntryId, Index, NodeId, Slot};
-use crate::limits::{MOST, RAFT_MESSAGE, by_backend, inline};
+use crate::limits::{MOST, RAFT_MESSAGE, by_backend};
 use crate::machine::{Collect, Machine, Refused};
 use crate::membership::gate::{
     self, ABSENT, Book, Compared, Description, Fit, Gate, Quarantine, Refusal,
@@ -134,7 +135,7 @@ impl<S: State> Raft<S> {
 
     /// Steps the replica. The book and the gate follow it before anything is sent.
     fn step(&mut self, input: Input<'_, Command>, cx: &mut Context<'_>) -> Result<(), Refused> {
-        let mut outputs = List::<_, { inline(5 * MOST.members + 20) }>::new();
+        let mut outputs = cx.buffers.of_replica.take();
         let (mut written, as_of) = (self.replica.raft().log().last().index, self.book.page.as_of);
         let applied = self.replica.applied().entry.index;
         self.replica.step(cx.now, input, &mut Collect(&mut outputs, |it| cx.event(it)))?;
@@ -159,6 +160,7 @@ impl<S: State> Raft<S> {
                 other => log::perform(&self.replica, other, cx),
             }
         }
+        cx.buffers.of_replica.keep(&mut outputs);
         if self.replica.raft().stopped().is_some() && self.why_unusable().is_some() {
             self.store_commit(cx);
             // The step will end like a crash. Nothing that it has written so far depends on the unusable state.
@@ -196,7 +198,8 @@ impl<S: State> Raft<S> {
             Content::Raft(header)
                 if cx.holds_back_append(self.replica.raft(), from, &header.message) => {}
             Content::Raft(header) => {
-                let (entries, chunk) = log::decode_body(&header, rest)?;
+                let mut entries = cx.buffers.entries.take();
+                let chunk = log::decode_body(&header, rest, &mut entries)?;
                 let fit = self.compared.fit(&self.replica, &self.book, (from, &header), &entries);
                 if let Fit::Ask(question) = fit {
                     self.send(from, Content::Raft(question), encoding!(()), cx);
@@ -204,7 +207,9 @@ impl<S: State> Raft<S> {
                     let _ =
                         self.step(Input::Message { from, header, entries: &entries, chunk }, cx);
                 }
+                cx.buffers.entries.keep(&mut entries);
             }
+            Content::Proposals => proposals::hear(self, from, rest, cx)?,
             _ if content == UPGRADE => self.hear_upgrade(from, rest, cx)?,
             request => self.hear_as_leader(request, cx),
         }
@@ -324,6 +329,14 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
         if self.phase == Phase::Running {
             self.send(to, Content::Merging, message, cx);
         }
+    }
+
+    fn send_for_proposals(&self, to: Slot, message: Encoding<'_>, cx: &mut Context<'_>) {
+        self.send(to, Content::Proposals, message, cx);
+    }
+
+    fn state_mut(&mut self) -> &mut Encoded<S> {
+        self.replica.first_state()
     }
 
     fn feed(&mut self, input: Input<'_, Command>, cx: &mut Context<'_>) -> Result<(), Refused> {

@@ -7,13 +7,10 @@ use crate::id::{ClientId, NodeId};
 use crate::limits::by_backend;
 use crate::machine::{Machine, Refused};
 use crate::member::client::{self, Outcome, Request};
+use crate::member::mode::{CommandOf, ResponseOf};
 use crate::member::{Client, ConfigError, Mode};
-use crate::state_machine::StateMachine;
 use crate::time::Span;
 use alloc::vec::Vec;
-
-pub(super) type CommandOf<M> = <<M as Mode>::State as StateMachine>::Command;
-type ResponseOf<M> = <<M as Mode>::State as StateMachine>::Response;
 
 /// How many clients there are. The last one is the operator. A board with five members has sessions for two others.
 pub const CLIENTS: usize = by_backend(4, 3);

@@ -8,7 +8,7 @@ use crate::council::member::SignedRequest;
 use crate::group::{Decree, Notes, Report};
 use crate::hlc::Stamp;
 use crate::id::{Digest, EntryId, NodeId, Slot, Term};
-use crate::member::encoded::Command;
+use crate::member::encoded::{Command, SharedCommand};
 use crate::member::hybrid::council::Subject;
 use crate::member::hybrid::ends::End;
 use crate::member::hybrid::messages::Topic;
@@ -158,7 +158,11 @@ impl Forger {
                 let mut entries = decode_entries(bytes).ok()?;
                 entries.iter_mut().for_each(|it| match &mut it.body {
                     Body::Request(Request::Command { command: Command::Whole(it), .. }) => {
-                        garble(it, rng);
+                        let mut bytes = it.to_vec();
+                        garble(&mut bytes, rng);
+                        if let Some(other) = SharedCommand::copy_of(&bytes) {
+                            *it = other;
+                        }
                     }
                     other => *other = Body::Barrier,
                 });

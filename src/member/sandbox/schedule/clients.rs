@@ -1,6 +1,5 @@
 //! What the clients of a schedule send.
 
-use super::super::user::CommandOf;
 use super::super::{Sandbox, SandboxKeys};
 use super::{Finding, Note, OPERATOR, Purpose, Schedule};
 use crate::id::NodeId;
@@ -8,6 +7,7 @@ use crate::limits::MOST;
 use crate::machine::Machine;
 use crate::member::Mode;
 use crate::member::client::{self, Request};
+use crate::member::mode::CommandOf;
 
 /// Makes a normal, a critical or a mergeable request of a command.
 pub(super) type Class<M> = fn(CommandOf<M>) -> Request<CommandOf<M>>;

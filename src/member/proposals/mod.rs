@@ -1,0 +1,174 @@
+//! The commands of a member's own host. They travel in a session of that member, and the member reads their outcomes in its own log.
+//!
+//! | rule | what breaks without it |
+//! |---|---|
+//! | A proposal's number is its number in the session. The replica applies a number only if it is above all earlier ones. | A repeated proposal takes effect twice, or one overtakes another. |
+//! | A leader opens a session only if its log shows that nobody has opened it before: `leader`. | A late copy opens an evicted session again, and its commands take effect twice. |
+//! | A proposal moves to a new session only if the member has seen each entry of the old one, up to its eviction. | The same. |
+//!
+//! A follower sends its proposals to the leader in order, within a [`Window`]. If they are late, it asks with a short message, and repeats only
+//! what the leader then lacks. A new leader gets all of them again.
+
+mod leader;
+mod proposer;
+
+pub(super) use leader::hear;
+
+use super::buffers::{Spare, bytes_in};
+use super::client::Refusal;
+use super::early::Order;
+use super::encoded::SharedCommand;
+use super::growth::Room;
+use super::mode::{CommandOf, Context, Own};
+use super::requests::Unfit;
+use super::{Member, Mode, Status};
+use crate::bounded::List;
+use crate::id::{ClientId, Index};
+use crate::limits::MAY_PROPOSE;
+#[cfg(doc)]
+use crate::pace::Window;
+use crate::time::{Instant, Now};
+use proposer::Proposer;
+
+/// What members say about proposals.
+#[derive(Clone, Copy)]
+enum Message {
+    /// The commands follow. Without any, this asks whether the leader has all before them.
+    Offer(Offer),
+    /// The answer if it has not.
+    Lacks { session: ClientId, from: u64 },
+}
+
+#[derive(Clone, Copy)]
+struct Offer {
+    session: ClientId,
+    /// If the sender has not seen its session open: the last entry that it has applied.
+    unopened_at: Option<Index>,
+    /// The sender no longer waits for lower numbers.
+    oldest: u64,
+    /// The number of the first command.
+    first: u64,
+}
+
+crate::impl_codec!(enum Message { 0 => Offer(offer), 1 => Lacks { session, from } });
+crate::impl_codec!(struct Offer { session, unopened_at, oldest, first });
+
+/// Has a proposer from the first proposal on.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) struct Proposals(List<Proposer, { MAY_PROPOSE as usize }>);
+
+impl Proposals {
+    #[inline]
+    pub(super) fn deadline(&self, own: &Own) -> Option<Instant> {
+        self.0.first().filter(|_| MAY_PROPOSE)?.deadline(own)
+    }
+}
+
+/// Lets the proposer work, if there is one.
+#[inline]
+fn with_proposer(cx: &mut Context<'_>, work: impl FnOnce(&mut Proposer, &mut Context<'_>)) {
+    if MAY_PROPOSE && !cx.waiting.proposals.0.is_empty() {
+        let mut proposals = core::mem::take(&mut cx.waiting.proposals);
+        if let Some(proposer) = proposals.0.first_mut() {
+            work(proposer, cx);
+        }
+        cx.waiting.proposals = proposals;
+    }
+}
+
+/// Gives the leader the proposals that are due.
+#[inline]
+pub(super) fn send(mode: &mut impl Mode, cx: &mut Context<'_>) {
+    with_proposer(cx, |it, cx| it.send(mode, cx));
+}
+
+/// Ends a step: reports the proposals that have ended. All end if the member no longer runs.
+#[inline]
+pub(super) fn follow(mode: &mut impl Mode, is_running: bool, cx: &mut Context<'_>) {
+    with_proposer(cx, |it, cx| it.follow(mode, is_running, cx));
+}
+
+impl<M: Mode> Member<M> {
+    /// Proposes a normal command, and returns its number. The numbers rise by one, from 1 at each start. Any member takes proposals, and
+    /// passes them on to the leader in its next step. That step is [due](crate::Machine::deadline) at once, so propose a batch first.
+    ///
+    /// Each proposal gets one [outcome](Self::outcomes), in their order, and takes effect at most once. The member repeats it through
+    /// changes of the leader.
+    ///
+    /// | outcome | meaning |
+    /// |---|---|
+    /// | `Done` | It has taken effect after all earlier ones that are `Done`, and [`state`](Self::state) contains it. |
+    /// | `Refused` | It has no effect. |
+    /// | `Unknown` | It may have taken effect, or may still do so. The member has stopped, has caught up by a snapshot, or has waited for 10 s and 20 election timeouts. |
+    ///
+    /// ```
+    /// # use quorate::{Machine, lease::*, member::{*, client::Outcome}, time::Now};
+    /// # fn example(member: &mut Member<Raft<Table>>, now: Now, command: Command) -> Result<(), Box<dyn std::error::Error>> {
+    /// let number = member.propose(now, &command)?;
+    /// // After each step from now on:
+    /// for (ended, outcome) in member.outcomes() {
+    ///     if let Outcome::Done(response) = outcome {
+    ///         println!("proposal {ended} of {number} has the response {response:?}");
+    ///     }
+    /// }
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    /// Why the command has no effect. [`Refusal::Unavailable`] says that the member is not [running](Status::Running), or that
+    /// [`PROPOSALS`](crate::limits::PROPOSALS) or 64 MiB of them are under way.
+    pub fn propose(&mut self, now: Now, command: &CommandOf<M>) -> Result<u64, Refusal> {
+        const { assert!(MAY_PROPOSE, "build a board that proposes with QUORATE_PROPOSALS=1 or more") };
+        self.take_proposal(now, command)
+    }
+
+    pub(super) fn take_proposal(
+        &mut self,
+        now: Now,
+        command: &CommandOf<M>,
+    ) -> Result<u64, Refusal> {
+        if self.status != Status::Running {
+            return Err(Refusal::Unavailable);
+        }
+        let longest = self.own.config.longest_command();
+        let mut bytes = bytes_in(&mut self.buffers.frame, longest, encoding!(command))
+            .ok_or(Refusal::TooLong)?;
+        let shared = SharedCommand::copy_of(&bytes);
+        self.buffers.frame.keep(&mut bytes);
+        let bytes = shared.ok_or(Refusal::TooLong)?;
+        // Bytes that the members cannot read would stop all of them.
+        self.mode.replica().state().admit(&bytes).map_err(Unfit::refusal)?;
+        let now = Now { mono: now.mono.max(self.now), ..now };
+        if self.mode.replica().is_too_large() {
+            self.check_growth(now, &bytes)?;
+        }
+        let proposers = &mut self.waiting.proposals.0;
+        if proposers.is_empty() {
+            let _ = proposers.push(Proposer::new(&self.own));
+        }
+        let proposer = proposers.first_mut().ok_or(Refusal::Unavailable)?;
+        proposer.take(now.mono, bytes, &mut self.mode)
+    }
+
+    #[cold]
+    fn check_growth(&mut self, now: Now, bytes: &[u8]) -> Result<(), Refusal> {
+        let Self { mode, own, journal, waiting, buffers, .. } = self;
+        // A trial outputs nothing.
+        let out = &mut |_| Spare::default();
+        let mut cx = Context {
+            now,
+            own,
+            journal,
+            waiting,
+            buffers,
+            out,
+            has_halted: false,
+            order: Order::MustTake,
+        };
+        match cx.room_for_normal(mode.replica(), ClientId::ZERO, bytes) {
+            Room::Enough => Ok(()),
+            Room::Unknown => Err(Refusal::Unavailable),
+            Room::Lacking => Err(Refusal::StateTooLarge),
+        }
+    }
+}

@@ -1,0 +1,387 @@
+//! The proposals of this member, from its host to their outcomes.
+
+use super::{Message, Offer, leader};
+use crate::bounded::Ring;
+use crate::codec::Count;
+use crate::id::{ClientId, Index, Slot, Term};
+use crate::limits::PROPOSALS;
+use crate::member::client::{Outcome, Refusal};
+use crate::member::encoded::{Encoded, SharedCommand};
+use crate::member::mode::{Context, Own, ResponseOf};
+use crate::member::{Mode, Output, State};
+use crate::pace::{Retry, Window};
+use crate::replica::{self, Body, Replica, Request};
+use crate::rng::Rng;
+use crate::time::{Instant, Span};
+
+/// The most bytes of all proposals.
+const BYTES: u64 = 64 << 20;
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+struct Proposal {
+    command: SharedCommand,
+    since: Instant,
+    /// The bytes of all earlier proposals.
+    offset: u64,
+}
+
+/// Who gets the proposals.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+struct Route {
+    term: Term,
+    leader: Slot,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+enum Session {
+    None,
+    /// The member has applied the log up to here, and has not seen the session open.
+    Unopened(ClientId, Index),
+    Open(ClientId),
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Proposer {
+    proposals: Ring<Proposal, PROPOSALS>,
+    /// The number of the first of them, and the bytes of all that have ever come.
+    oldest: u64,
+    bytes: u64,
+    session: Session,
+    /// Draws the sessions.
+    rng: Rng,
+    /// The highest number that any leader may have in this session.
+    last_offered: u64,
+    route: Option<Route>,
+    /// The first number that the present leader has not got.
+    next: u64,
+    /// Whether the next step may be able to send more.
+    is_due: bool,
+    /// Whether the leader was asked what it lacks.
+    has_asked: bool,
+    retry: Retry,
+    window: Window,
+}
+
+/// How long a proposal waits for its outcome. A client waits as long.
+fn patience(own: &Own) -> Span {
+    own.config.timeout.times(20).max(Span::secs(10))
+}
+
+impl Proposer {
+    #[cold]
+    pub(super) fn new(own: &Own) -> Self {
+        let timeout = own.config.timeout;
+        Self {
+            proposals: Ring::new(),
+            oldest: 1,
+            bytes: 0,
+            session: Session::None,
+            rng: Rng::new(own.run.number.rotate_left(32)),
+            last_offered: 0,
+            route: None,
+            next: 1,
+            is_due: false,
+            has_asked: false,
+            retry: Retry::between(timeout.divided(5), timeout.times(4)),
+            window: Window::NEW,
+        }
+    }
+
+    /// The number of the next proposal.
+    const fn end(&self) -> u64 {
+        self.oldest.saturating_add(self.proposals.len() as u64)
+    }
+
+    fn get(&self, number: u64) -> Option<&Proposal> {
+        self.proposals.get(number.checked_sub(self.oldest)?.try_into().ok()?)
+    }
+
+    /// The bytes of the proposals from one number up to another.
+    fn bytes_between(&self, first: u64, end: u64) -> u64 {
+        let offset = |number| self.get(number).map_or(self.bytes, |it| it.offset);
+        offset(end).saturating_sub(offset(first))
+    }
+
+    pub(super) fn deadline(&self, own: &Own) -> Option<Instant> {
+        let oldest = self.proposals.get(0)?;
+        if self.is_due {
+            return Some(oldest.since);
+        }
+        let gives_up_at = oldest.since.after(patience(own));
+        Some(self.route.map_or(gives_up_at, |_| gives_up_at.min(self.retry.due())))
+    }
+
+    #[inline]
+    pub(super) fn take(
+        &mut self,
+        now: Instant,
+        command: SharedCommand,
+        mode: &mut impl Mode,
+    ) -> Result<u64, Refusal> {
+        let number = self.end();
+        let offset = self.bytes;
+        let bytes = offset.saturating_add(Count::of(&command) as u64);
+        let first = self.proposals.get(0).map_or(offset, |it| it.offset);
+        if bytes.saturating_sub(first) > BYTES {
+            return Err(Refusal::Unavailable);
+        }
+        self.proposals
+            .push(Proposal { command, since: now, offset })
+            .map_err(|_| Refusal::Unavailable)?;
+        self.bytes = bytes;
+        self.is_due = true;
+        if self.session == Session::None {
+            self.renew_session(mode);
+        }
+        Ok(number)
+    }
+
+    /// Offers all proposals in a new session. None of them may be able to take effect in the old one.
+    #[cold]
+    fn renew_session(&mut self, mode: &mut impl Mode) {
+        // Sessions with higher numbers belong to critical commands.
+        let session = ClientId::new(self.rng.draw() >> 2);
+        mode.state_mut().effects.watch(session);
+        self.session = Session::Unopened(session, mode.replica().applied().entry.index);
+        self.last_offered = 0;
+        self.route = None;
+        self.is_due = true;
+    }
+
+    fn offer(&self) -> Option<Offer> {
+        let (session, unopened_at) = match self.session {
+            Session::None => return None,
+            Session::Unopened(session, at) => (session, Some(at)),
+            Session::Open(session) => (session, None),
+        };
+        Some(Offer { session, unopened_at, oldest: self.oldest, first: self.next })
+    }
+
+    #[inline]
+    pub(super) fn send(&mut self, mode: &mut impl Mode, cx: &mut Context<'_>) {
+        self.is_due = false;
+        if self.proposals.is_empty() {
+            return;
+        }
+        let raft = mode.replica().raft();
+        let leads = raft.leads();
+        // A program with rules 7 takes no offer.
+        let leader = raft.leader().filter(|_| leads || mode.replica().state().skips_nothing());
+        let route = leader.map(|leader| Route { term: raft.term(), leader });
+        if route != self.route {
+            self.route = route;
+            self.next = self.oldest;
+            self.has_asked = false;
+            self.retry.end_back_off();
+            self.window = Window::NEW;
+        }
+        if self.next == self.oldest && !self.retry.has_backed_off() {
+            self.retry.begin(cx.now.mono);
+        }
+        let is_late = route.is_some() && self.retry.take_due(cx.now.mono);
+        match leader {
+            // The member submits nothing during a sync, and its queue should have room for clients then.
+            Some(_) if leads && cx.journal.is_syncing() => self.rewind_if(is_late),
+            Some(_) if leads => {
+                self.rewind_if(is_late);
+                self.hand_over(mode, cx);
+            }
+            Some(leader) => self.forward(mode, leader, is_late, cx),
+            None => {}
+        }
+    }
+
+    /// The replica may have refused some. The queue shows which.
+    const fn rewind_if(&mut self, is_late: bool) {
+        if is_late {
+            self.next = self.oldest;
+        }
+    }
+
+    /// Gives the proposals to this member, which leads.
+    fn hand_over(&mut self, mode: &mut impl Mode, cx: &mut Context<'_>) {
+        let Some(offer) = self.offer().filter(|it| it.first < self.end()) else { return };
+        let Some(expected) = leader::next_expected(mode, offer, cx) else { return };
+        self.next = expected;
+        while let Some(it) = self.get(self.next)
+            && leader::take(mode, (offer, self.next), Some(it.command.clone()), cx)
+        {
+            self.last_offered = self.last_offered.max(self.next);
+            self.next = self.next.saturating_add(1);
+        }
+    }
+
+    /// Sends the leader as many proposals as the window allows. Asks it what it lacks, if they are late.
+    #[inline(never)]
+    fn forward(&mut self, mode: &impl Mode, leader: Slot, is_late: bool, cx: &mut Context<'_>) {
+        if let Some(offer) = self.offer().filter(|_| is_late) {
+            self.has_asked = true;
+            mode.send_for_proposals(leader, encoding!(Message::Offer(offer)), cx);
+        }
+        let most = u64::from(self.window.piece().min(cx.own.config.limits().batch_bytes));
+        while let Some(offer) = self.offer().filter(|it| it.first < self.end())
+            && self.bytes_between(self.oldest, self.next) < self.window.bytes().into()
+        {
+            let fits = |end: &u64| self.bytes_between(offer.first, end.saturating_add(1)) <= most;
+            let last = (offer.first..self.end()).take_while(fits).last().unwrap_or(offer.first);
+            let commands = || (offer.first..=last).filter_map(|it| self.get(it));
+            mode.send_for_proposals(
+                leader,
+                encoding!(Message::Offer(offer); |sink| commands().try_for_each(|it| it.command.encode(sink))),
+                cx,
+            );
+            self.window.sent(cx.now.mono, last);
+            self.last_offered = self.last_offered.max(last);
+            self.next = last.saturating_add(1);
+        }
+    }
+
+    pub(super) fn hear_lack(&mut self, from: Slot, session: ClientId, number: u64) {
+        let is_meant = self.offer().is_some_and(|it| it.session == session)
+            && self.route.is_some_and(|it| it.leader == from);
+        if is_meant && core::mem::take(&mut self.has_asked) {
+            self.next = self.next.min(number).max(self.oldest);
+            self.window.lost();
+            self.retry.end_back_off();
+        }
+    }
+
+    #[inline]
+    pub(super) fn follow(&mut self, mode: &mut impl Mode, is_running: bool, cx: &mut Context<'_>) {
+        let oldest = self.oldest;
+        let offset = self.proposals.get(0).map_or(self.bytes, |it| it.offset);
+        let Some(responses) = mode.state_mut().effects.responses() else { return };
+        responses.outcomes.clear();
+        responses.first = oldest;
+        let is_usable = mode.why_unusable().is_none();
+        let has_seen_all = is_usable && self.take_responses(mode);
+        if self.oldest > oldest {
+            self.measure(offset, cx);
+        }
+        if !has_seen_all || !is_running {
+            self.give_up(mode, |it| !is_running || it.oldest <= it.last_offered);
+            self.session = Session::None;
+        }
+        let is_overdue = |it: &Proposal| cx.now.mono.since(it.since) >= patience(cx.own);
+        self.give_up(mode, |it| it.proposals.get(0).is_some_and(is_overdue));
+        self.follow_session(mode);
+        if self.oldest > oldest {
+            self.next = self.next.max(self.oldest);
+            self.is_due |= self.next < self.end();
+            cx.output(Output::Outcomes);
+        }
+    }
+
+    /// Ends the proposals up to the last one that was applied. Returns whether the member has seen all effects of its session.
+    #[inline]
+    fn take_responses(&mut self, mode: &mut impl Mode) -> bool {
+        let Some(responses) = mode.state_mut().effects.responses() else { return false };
+        if core::mem::take(&mut responses.has_gap) {
+            responses.applied.clear();
+            return false;
+        }
+        let mut applied = core::mem::take(&mut responses.applied);
+        let has_seen_all = applied.iter_mut().all(|(index, response)| {
+            let replica = mode.replica();
+            let Some(number) = number_at(replica, *index).filter(|it| *it <= self.last_offered)
+            else {
+                return false;
+            };
+            let refusal =
+                if replica.is_too_large() { Refusal::StateTooLarge } else { Refusal::Unavailable };
+            // The session will never apply a lower number.
+            while self.oldest < number {
+                self.end_oldest(mode, Outcome::Refused(Refusal::Unavailable));
+            }
+            if self.oldest == number {
+                self.end_oldest(
+                    mode,
+                    response.take().map_or(Outcome::Refused(refusal), Outcome::Done),
+                );
+            }
+            true
+        });
+        applied.clear();
+        if let Some(responses) = mode.state_mut().effects.responses() {
+            responses.applied = applied;
+        }
+        has_seen_all
+    }
+
+    #[inline]
+    fn end_oldest<M: Mode>(&mut self, mode: &mut M, outcome: Outcome<ResponseOf<M>>) {
+        self.proposals.pop_front();
+        self.oldest = self.oldest.saturating_add(1);
+        if let Some(responses) = mode.state_mut().effects.responses() {
+            // There is room for all proposals.
+            let _ = responses.outcomes.push(outcome);
+        }
+    }
+
+    /// Ends the oldest proposals without a response, as long as a condition holds.
+    #[inline]
+    fn give_up(&mut self, mode: &mut impl Mode, goes_on: impl Fn(&Self) -> bool) {
+        while !self.proposals.is_empty() && goes_on(self) {
+            let replica = mode.replica();
+            let needs_rules = replica.raft().leader().is_some() && !replica.state().skips_nothing();
+            let outcome = if self.oldest <= self.last_offered {
+                Outcome::Unknown
+            } else if needs_rules && !replica.raft().leads() {
+                Outcome::Refused(Refusal::TooNew)
+            } else {
+                Outcome::Refused(Refusal::Unavailable)
+            };
+            self.end_oldest(mode, outcome);
+        }
+    }
+
+    /// Tells the timer and the window that the proposals from this offset on have been applied.
+    fn measure(&mut self, offset: u64, cx: &Context<'_>) {
+        let now = cx.now.mono;
+        let timeout = cx.own.config.timeout;
+        if self.next < self.end() {
+            let reached = self.proposals.get(0).map_or(self.bytes, |it| it.offset);
+            self.window.delivered(now, reached.saturating_sub(offset), timeout);
+        }
+        match self.window.answered(now, self.oldest.saturating_sub(1), timeout) {
+            Some(round_trip) => self.retry.measure(round_trip),
+            None => self.retry.end_back_off(),
+        }
+        self.retry.begin(now);
+    }
+
+    /// Notices that the session has opened, or was evicted.
+    #[inline]
+    fn follow_session(&mut self, mode: &mut impl Mode) {
+        let replica = mode.replica();
+        if let Session::Unopened(session, at) = self.session {
+            let applied = replica.applied().entry.index;
+            let opening = Body::Request(Request::Open { client: session });
+            self.session = if replica.entries(at.next(), applied).any(|it| it.body == opening) {
+                Session::Open(session)
+            } else if self.proposals.is_empty() {
+                Session::None
+            } else {
+                Session::Unopened(session, applied)
+            };
+        }
+        let is_needed = match self.session {
+            _ if self.proposals.is_empty() => false,
+            Session::None => true,
+            Session::Unopened(..) => false,
+            Session::Open(session) => replica.outcome(session, 0) == replica::Outcome::NoSession,
+        };
+        if is_needed {
+            self.renew_session(mode);
+        }
+    }
+}
+
+/// The number in its session of the command at an index.
+#[inline]
+fn number_at<S: State>(replica: &Replica<Encoded<S>>, index: Index) -> Option<u64> {
+    match replica.entries(index, index).next()?.body {
+        Body::Request(Request::Command { sequence, .. }) => Some(sequence),
+        _ => None,
+    }
+}
