@@ -106,6 +106,7 @@ pub fn decode_all<T: Codec>(mut bytes: &[u8]) -> Result<T, Malformed> {
 ///
 /// # Errors
 /// [`Malformed`] if there are fewer; nothing is taken.
+#[cfg_attr(feature = "alloc", inline)]
 pub fn take<'a>(bytes: &mut &'a [u8], count: usize) -> Result<&'a [u8], Malformed> {
     let (front, rest) = bytes.split_at_checked(count).ok_or(Malformed)?;
     *bytes = rest;
@@ -115,9 +116,11 @@ pub fn take<'a>(bytes: &mut &'a [u8], count: usize) -> Result<&'a [u8], Malforme
 macro_rules! fixed_width {
     ($($number:ty),*) => {$(
         impl Codec for $number {
+            #[cfg_attr(feature = "alloc", inline)]
             fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
                 sink.put(&self.to_le_bytes())
             }
+            #[cfg_attr(feature = "alloc", inline)]
             fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
                 let front = take(bytes, size_of::<Self>())?;
                 front.try_into().map(Self::from_le_bytes).map_err(|_| Malformed)
@@ -128,12 +131,15 @@ macro_rules! fixed_width {
 fixed_width!(u16, u32, u64, u128, i8, i16, i32, i64, i128);
 
 impl Codec for u8 {
+    #[cfg_attr(feature = "alloc", inline)]
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         sink.put(&[*self])
     }
+    #[cfg_attr(feature = "alloc", inline)]
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         take(bytes, 1)?.first().copied().ok_or(Malformed)
     }
+    #[cfg_attr(feature = "alloc", inline)]
     fn encode_each<S: Sink + ?Sized>(values: &[Self], sink: &mut S) -> Result<(), NoRoom> {
         sink.put(values)
     }
@@ -144,9 +150,11 @@ impl Codec for u8 {
 }
 
 impl Codec for bool {
+    #[cfg_attr(feature = "alloc", inline)]
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         u8::from(*self).encode(sink)
     }
+    #[cfg_attr(feature = "alloc", inline)]
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         match u8::decode(bytes)? {
             0 => Ok(false),
@@ -159,9 +167,11 @@ impl Codec for bool {
 macro_rules! number {
     ($($name:ty),*) => {$(
         impl Codec for $name {
+            #[cfg_attr(feature = "alloc", inline)]
             fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
                 self.number().encode(sink)
             }
+            #[cfg_attr(feature = "alloc", inline)]
             fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
                 u64::decode(bytes).map(Self::new)
             }
@@ -173,18 +183,22 @@ number!(crate::id::NodeId, crate::id::Incarnation, crate::id::View, crate::id::G
 
 /// In microseconds.
 impl Codec for crate::time::Span {
+    #[cfg_attr(feature = "alloc", inline)]
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         self.as_micros().encode(sink)
     }
+    #[cfg_attr(feature = "alloc", inline)]
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         u64::decode(bytes).map(Self::micros)
     }
 }
 
 impl Codec for () {
+    #[cfg_attr(feature = "alloc", inline)]
     fn encode<S: Sink + ?Sized>(&self, _: &mut S) -> Result<(), NoRoom> {
         Ok(())
     }
+    #[cfg_attr(feature = "alloc", inline)]
     fn decode(_: &mut &[u8]) -> Result<Self, Malformed> {
         Ok(())
     }
@@ -193,12 +207,14 @@ impl Codec for () {
 macro_rules! tuple {
     ($($name:ident)*) => {
         impl<$($name: Codec),*> Codec for ($($name,)*) {
+            #[cfg_attr(feature = "alloc", inline)]
             fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
                 #[allow(non_snake_case, reason = "a field has the name of its type")]
                 let ($($name,)*) = self;
                 $($name.encode(sink)?;)*
                 Ok(())
             }
+            #[cfg_attr(feature = "alloc", inline)]
             fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
                 Ok(($($name::decode(bytes)?,)*))
             }
@@ -215,43 +231,52 @@ tuple!(A B C D E F G);
 tuple!(A B C D E F G H);
 
 impl Codec for crate::id::EntryId {
+    #[cfg_attr(feature = "alloc", inline)]
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         self.term.encode(sink)?;
         self.index.encode(sink)
     }
+    #[cfg_attr(feature = "alloc", inline)]
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         Ok(Self { term: Codec::decode(bytes)?, index: Codec::decode(bytes)? })
     }
 }
 
 impl Codec for crate::id::Digest {
+    #[cfg_attr(feature = "alloc", inline)]
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         sink.put(self.bytes())
     }
+    #[cfg_attr(feature = "alloc", inline)]
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         take(bytes, 32)?.try_into().map(Self::new).map_err(|_| Malformed)
     }
 }
 
 impl Codec for crate::id::Slot {
+    #[cfg_attr(feature = "alloc", inline)]
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         self.number().encode(sink)
     }
+    #[cfg_attr(feature = "alloc", inline)]
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         u8::decode(bytes).map(Self::new)
     }
 }
 
 impl Codec for crate::id::Members {
+    #[cfg_attr(feature = "alloc", inline)]
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         self.bits().encode(sink)
     }
+    #[cfg_attr(feature = "alloc", inline)]
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         u32::decode(bytes).map(Self::from_bits)
     }
 }
 
 impl<T: Codec> Codec for Option<T> {
+    #[cfg_attr(feature = "alloc", inline)]
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         match self {
             None => 0_u8.encode(sink),
@@ -261,6 +286,7 @@ impl<T: Codec> Codec for Option<T> {
             }
         }
     }
+    #[cfg_attr(feature = "alloc", inline)]
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         match u8::decode(bytes)? {
             0 => Ok(None),
@@ -271,6 +297,7 @@ impl<T: Codec> Codec for Option<T> {
 }
 
 impl<T: Codec, E: Codec> Codec for Result<T, E> {
+    #[cfg_attr(feature = "alloc", inline)]
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         match self {
             Ok(value) => {
@@ -283,6 +310,7 @@ impl<T: Codec, E: Codec> Codec for Result<T, E> {
             }
         }
     }
+    #[cfg_attr(feature = "alloc", inline)]
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         match u8::decode(bytes)? {
             0 => T::decode(bytes).map(Ok),

@@ -184,11 +184,15 @@ impl<T, const N: usize> List<T, N> {
         (items.len() <= N).then(|| Self { items: alloc_backend::Items(items) })
     }
 
-    /// An empty list in the room of this vector.
+    /// A list in the room of an empty vector.
     #[inline]
-    pub(super) fn with_room_of(mut items: alloc::vec::Vec<T>) -> Self {
-        items.clear();
-        Self { items: alloc_backend::Items(items) }
+    pub(super) const fn with_room_of(empty: alloc::vec::Vec<T>) -> Self {
+        Self { items: alloc_backend::Items(empty) }
+    }
+
+    #[inline]
+    pub(super) const fn as_vec(&mut self) -> &mut alloc::vec::Vec<T> {
+        &mut self.items.0
     }
 
     #[inline]

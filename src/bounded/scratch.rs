@@ -37,10 +37,10 @@ impl<T, const N: usize> Scratch<T, N> {
     /// Empties a list, and takes its room.
     #[inline]
     pub(crate) fn keep(&mut self, list: &mut List<T, N>) {
-        let mut room = core::mem::take(list).into_vec();
+        list.clear();
+        let room = list.as_vec();
         if room.capacity().saturating_mul(size_of::<T>()) <= KEPT {
-            room.clear();
-            self.room = room;
+            core::mem::swap(&mut self.room, room);
         }
     }
 }

@@ -20,6 +20,7 @@
 macro_rules! impl_codec {
     (struct $name:ident $(<$($of:ident),+>)? $(($($item:ident),* $(,)?))? $({$($field:ident),* $(,)?})?) => {
         impl $(<$($of: $crate::codec::Codec),+>)? $crate::codec::Codec for $name $(<$($of),+>)? {
+            #[inline]
             fn encode<Out: $crate::codec::Sink + ?Sized>(&self, sink: &mut Out) -> ::core::result::Result<(), $crate::codec::NoRoom> {
                 let Self $(($($item),*))? $({$($field),*})? = self;
                 $($($crate::codec::Codec::encode($item, sink)?;)*)?
@@ -27,6 +28,7 @@ macro_rules! impl_codec {
                 Ok(())
             }
 
+            #[inline]
             fn decode(bytes: &mut &[u8]) -> ::core::result::Result<Self, $crate::codec::Malformed> {
                 $($(let $item = $crate::codec::Codec::decode(bytes)?;)*)?
                 Ok(Self $(($($item),*))? $({$($field: $crate::codec::Codec::decode(bytes)?),*})?)
@@ -43,6 +45,7 @@ macro_rules! impl_codec {
         };
 
         impl $(<$($of: $crate::codec::Codec),+>)? $crate::codec::Codec for $name $(<$($of),+>)? {
+            #[inline]
             fn encode<Out: $crate::codec::Sink + ?Sized>(&self, sink: &mut Out) -> ::core::result::Result<(), $crate::codec::NoRoom> {
                 match self {$(
                     Self::$variant $(($($item),*))? $({$($field),*})? => {
@@ -54,6 +57,7 @@ macro_rules! impl_codec {
                 Ok(())
             }
 
+            #[inline]
             fn decode(bytes: &mut &[u8]) -> ::core::result::Result<Self, $crate::codec::Malformed> {
                 match <u8 as $crate::codec::Codec>::decode(bytes)? {
                     $($number => {

@@ -6,7 +6,7 @@
 use super::{Output, log};
 use crate::bounded::{List, Scratch};
 use crate::codec::{NoRoom, Sink};
-use crate::limits::{FRAME, MOST, inline};
+use crate::limits::{FRAME, MOST, by_backend, inline};
 use crate::{group, replica};
 
 /// What an [`Encoding`] writes to.
@@ -49,6 +49,7 @@ pub(super) const USUAL: usize = 256;
 pub(super) struct Buffers {
     pub(super) frame: Spare,
     pub(super) record: Scratch<u8, { usize::MAX }>,
+    pub(super) new_entries: Scratch<u8, { by_backend(usize::MAX, 0) }>,
     pub(super) entries: Scratch<log::Entry, { MOST.batch }>,
     pub(super) of_replica: Scratch<replica::Output, { inline(5 * MOST.members + 20) }>,
     /// Room for the most outputs of one step of the replica, and for the group's own. `max_outputs` would take six times as much stack.

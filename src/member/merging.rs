@@ -368,8 +368,8 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
     fn send_for_proposals(&self, to: Slot, message: Encoding<'_>, cx: &mut Context<'_>) {
         self.inner.send_for_proposals(to, message, cx);
     }
-    fn state_mut(&mut self) -> &mut Encoded<M::State> {
-        self.inner.state_mut()
+    fn replica_mut(&mut self) -> &mut Replica<Encoded<M::State>> {
+        self.inner.replica_mut()
     }
     fn feed(
         &mut self,

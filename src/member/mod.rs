@@ -81,10 +81,13 @@ macro_rules! encoding {
 mod answers;
 mod buffers;
 pub mod client;
+#[cfg(feature = "alloc")]
+mod commits;
 mod config;
 mod early;
 mod effects;
 mod encoded;
+mod entries;
 mod founding;
 mod frames;
 #[cfg(feature = "alloc")]
@@ -151,6 +154,7 @@ pub struct Member<M> {
     tickets: Tickets,
     early: early::Early,
     waiting: Waiting,
+    proposals: proposals::Proposals,
     buffers: buffers::Buffers,
     /// What the host was told last.
     status: Status,
@@ -232,6 +236,7 @@ impl<M: Mode> Member<M> {
             now: now.mono,
             founding: Founding::BEGUN,
             waiting: Waiting::default(),
+            proposals: proposals::Proposals::default(),
             buffers: buffers::Buffers::default(),
             status: Status::Starting,
         }

@@ -90,8 +90,11 @@ pub(super) trait Drive<S: State, K>: Sized {
     fn send_for_merging(&self, to: Slot, message: Encoding<'_>, cx: &mut Context<'_>);
     /// Sends what the other member gives to [`proposals::hear`](super::proposals::hear).
     fn send_for_proposals(&self, to: Slot, message: Encoding<'_>, cx: &mut Context<'_>);
-    /// Only for its [effects](super::effects), which no snapshot has.
-    fn state_mut(&mut self) -> &mut Encoded<S>;
+    /// Only for settings, and for the [effects](super::effects). Inputs go through [`feed`](Self::feed).
+    fn replica_mut(&mut self) -> &mut Replica<Encoded<S>>;
+    fn state_mut(&mut self) -> &mut Encoded<S> {
+        self.replica_mut().first_state()
+    }
     /// Gives the replica requests, a read or a transfer.
     fn feed(
         &mut self,

@@ -7,7 +7,7 @@ use super::frames::{Fragment, Head};
 use super::journal::Journal;
 use super::mode::{Context, Own, Run};
 use super::serve::serve;
-use super::{Input, Member, Mode, Output, Status, effects, proposals};
+use super::{Input, Member, Mode, Output, Status, Stop, effects};
 use crate::codec::{Codec, Malformed};
 use crate::event::{Event, Ignored, SteppedDown};
 use crate::id::NodeId;
@@ -49,7 +49,8 @@ impl<M: Mode> Machine for Member<M> {
                     .into_iter()
                     .chain(gives_up_at)
                     .chain(self.early.deadline())
-                    .chain(self.waiting.proposals.deadline(&self.own))
+                    .chain(self.waiting.deadline())
+                    .chain(self.proposals.deadline(&self.own))
                     .chain(self.founding.deadline())
                     .min()
             }
@@ -69,8 +70,19 @@ impl<M: Mode> Member<M> {
         input: Input<'_>,
         out: &mut dyn FnMut(Output) -> Spare,
     ) -> Result<(), Refused> {
-        let Self { mode, own, founding, journal, tickets, early, waiting, buffers, status, .. } =
-            self;
+        let Self {
+            mode,
+            own,
+            founding,
+            journal,
+            tickets,
+            early,
+            waiting,
+            proposals,
+            buffers,
+            status,
+            ..
+        } = self;
         let cx = &mut Context {
             now: Now { mono: now.mono.max(self.now), ..now },
             own,
@@ -124,18 +136,20 @@ impl<M: Mode> Member<M> {
             if founding.has_begun() {
                 mode.settle(cx);
             }
-            proposals::send(mode, cx);
+            proposals.send(mode, cx);
             if cx.submit(mode) && founding.has_begun() {
                 mode.settle(cx);
             }
+            #[cfg(feature = "alloc")]
+            cx.tell_commits(mode);
             cx.watch_wall_clock(mode);
         }
         // The replica's log may be ahead of such a state, and what the step has concluded from both is wrong. So it ends like a crash.
         let unusable = mode.why_unusable().or(cx.waiting.trials.why_unusable());
-        let is_running = unusable.is_none() && mode.status() == Status::Running;
-        cx.follow_transfer(mode, is_running);
-        proposals::follow(mode, is_running, cx);
-        effects::report(mode, unusable.is_none(), cx);
+        let is_usable = unusable.is_none();
+        cx.follow_transfer(mode, is_usable);
+        proposals.follow(mode, is_usable, cx);
+        effects::report(mode, is_usable, cx);
         if unusable.is_some() {
             cx.give_up();
             founding.give_up(cx);
@@ -150,25 +164,37 @@ impl<M: Mode> Member<M> {
             founding.image(cx);
             mode.image(cx);
         });
-        let present = match mode.status() {
-            _ if !founding.has_begun() => founding.status(),
-            Status::Running if mode.is_outdated() => Status::Waiting,
-            other => other,
-        };
-        if cx.has_halted {
-            *status = Status::Stopped(unusable.unwrap_or(super::Stop::NoRoom));
-            (cx.out)(Output::Status(*status));
-        } else if cx.journal.is_open() && *status != present {
-            *status = present;
-            if present != Status::Running {
-                cx.give_up();
-            }
-            if matches!(present, Status::Left | Status::Stopped(_)) {
-                founding.give_up(cx);
-            }
-            cx.output(Output::Status(*status));
-        }
+        report_status(mode, founding, status, unusable, cx);
         Ok(())
+    }
+}
+
+/// Tells the host if the step has changed the status.
+#[inline]
+fn report_status(
+    mode: &impl Mode,
+    founding: &mut Founding,
+    status: &mut Status,
+    unusable: Option<Stop>,
+    cx: &mut Context<'_>,
+) {
+    let present = match mode.status() {
+        _ if !founding.has_begun() => founding.status(),
+        Status::Running if mode.is_outdated() => Status::Waiting,
+        other => other,
+    };
+    if cx.has_halted {
+        *status = Status::Stopped(unusable.unwrap_or(Stop::NoRoom));
+        (cx.out)(Output::Status(*status));
+    } else if cx.journal.is_open() && *status != present {
+        *status = present;
+        if present != Status::Running {
+            cx.give_up();
+        }
+        if matches!(present, Status::Left | Status::Stopped(_)) {
+            founding.give_up(cx);
+        }
+        cx.output(Output::Status(*status));
     }
 }
 
@@ -189,7 +215,7 @@ fn await_last_sync(
         Input::Tick | Input::Frame { .. } | Input::Request { .. } => {}
     }
     if !cx.journal.is_closing() {
-        *status = Status::Stopped(mode.why_unusable().unwrap_or(super::Stop::StateFailed));
+        *status = Status::Stopped(mode.why_unusable().unwrap_or(Stop::StateFailed));
         cx.output(Output::Status(*status));
     }
     Ok(())

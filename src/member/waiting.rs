@@ -8,7 +8,7 @@
 use super::encoded::{Command, Encoded};
 use super::growth::Trials;
 use super::mode::Context;
-use super::proposals::Proposals;
+use super::proposals::Lack;
 use super::reads::Reads;
 use super::requests::{Caller, Reply};
 use super::transfer::Transfer;
@@ -16,7 +16,7 @@ use super::wall_clock::WallClockWatch;
 use super::{Mode, State};
 use crate::bounded::{List, Ring};
 use crate::id::{ClientId, Index};
-use crate::limits::{IS_INLINE, MOST};
+use crate::limits::{IS_INLINE, MAY_PROPOSE, MOST};
 use crate::machine::Refused;
 use crate::pace::Window;
 use crate::replica::{self, Outcome, Replica, Request, client_behind};
@@ -42,8 +42,11 @@ pub(super) struct Waiting {
     is_submitting: bool,
     logged: Ring<(Index, Waiter), { MOST.entries }>,
     window: Window,
+    #[cfg(feature = "alloc")]
+    pub(super) commits: super::commits::Commits,
     pub(super) reads: Reads,
-    pub(super) proposals: Proposals,
+    /// What a leader has said in this step about this member's proposals.
+    pub(super) lack: List<Lack, { MAY_PROPOSE as usize }>,
     pub(super) transfer: Option<Transfer>,
     pub(super) trials: Trials,
     pub(super) wall_clock: WallClockWatch,
@@ -62,6 +65,18 @@ impl Waiting {
 
     fn room(&self) -> usize {
         self.most_logged().saturating_sub(self.logged.len())
+    }
+
+    /// When a step is due for what waits here.
+    #[cfg_attr(
+        not(feature = "alloc"),
+        expect(clippy::unused_self, reason = "a board delays nothing")
+    )]
+    pub(super) const fn deadline(&self) -> Option<Instant> {
+        #[cfg(feature = "alloc")]
+        return self.commits.deadline();
+        #[cfg(not(feature = "alloc"))]
+        None
     }
 
     /// How many more requests can wait.
@@ -84,6 +99,7 @@ impl Waiting {
 }
 
 impl Context<'_> {
+    #[inline]
     pub(super) fn hold(&mut self, from: Caller, request: Request<Command>) {
         let (client, sequence) = match request {
             Request::Open { client } => (client, 0),
@@ -101,6 +117,7 @@ impl Context<'_> {
     }
 
     /// Tells the clients that would soon repeat their requests to wait.
+    #[inline]
     fn announce_delay(&mut self) {
         while self.waiting.held.len() > self.waiting.most_logged()
             && let Some(&(to, ..)) = self.waiting.callers.get(self.waiting.told)
@@ -112,6 +129,7 @@ impl Context<'_> {
         }
     }
 
+    #[inline]
     fn refuse_overdue(&mut self) {
         let longest = self.own.config.timeout.times(LONGEST_WAIT);
         let is_overdue = |it: &&Instant| self.now.mono.since(**it) >= longest;
@@ -130,7 +148,12 @@ impl Context<'_> {
     }
 
     /// Submits the requests that wait, as far as there is room. Those that arrive during a sync share one proposal. Returns whether there were any.
+    #[inline]
     pub(super) fn submit(&mut self, mode: &mut impl Mode) -> bool {
+        !self.waiting.held.is_empty() && self.submit_held(mode)
+    }
+
+    fn submit_held(&mut self, mode: &mut impl Mode) -> bool {
         self.refuse_overdue();
         if self.waiting.held.is_empty()
             || self.waiting.room() == 0

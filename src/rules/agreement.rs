@@ -241,8 +241,9 @@ impl<P: Clone> Agreement<P> {
 
     /// Whether [`settle`](Self::settle) has nothing to do while the state has this edition.
     #[must_use]
+    #[inline]
     pub fn is_settled(&self, edition: Edition) -> bool {
-        self.edition == edition && self.knows() == edition
+        self.edition == edition && (self.most == edition || self.knows() == edition)
     }
 
     /// When to call [`settle`](Self::settle) even if nothing happens.

@@ -14,6 +14,7 @@ use crate::machine::{Collect, Machine, Refused};
 use crate::member::buffers::{Encoding, bytes_of};
 use crate::member::config::slot_among;
 use crate::member::encoded::{Command, Encoded};
+use crate::member::entries::NewEntries;
 use crate::member::keys::HashOf;
 use crate::member::mode::{Context, ForMerging, Run};
 use crate::member::requests::DECREE;
@@ -111,6 +112,7 @@ pub(super) fn step_group<S: State, K: Keys>(
     input: Input<'_, Command, HashOf<K>>,
     cx: &mut Context<'_>,
 ) -> Result<(), Refused> {
+    let new = &mut NewEntries::default();
     let mut outputs = cx.buffers.of_group.take();
     let result = group.step(cx.now, input, &mut Collect(&mut outputs, |it| cx.event(it)));
     cx.has_halted |= outputs.is_full();
@@ -120,10 +122,10 @@ pub(super) fn step_group<S: State, K: Keys>(
                 Output::Replica(replica::Output::Send { to, header }) => nodes.send(
                     to,
                     Topic::Log(header),
-                    &|sink| log::encode_body(group.replica(), &header, sink),
+                    &|sink| new.encode_body(group.replica(), &header, sink),
                     cx,
                 ),
-                Output::Replica(other) => log::perform(group.replica(), other, cx),
+                Output::Replica(ref other) => new.perform(group.replica(), other, cx),
                 Output::Decree { sequence } => {
                     errands.decree = bytes_of(DECREE, encoding!(group.decree(sequence)))
                         .map(|it| (sequence, it));
@@ -143,6 +145,7 @@ pub(super) fn step_group<S: State, K: Keys>(
             }
         }
     });
+    new.end(cx);
     cx.buffers.of_group.keep(&mut outputs);
     result
 }
@@ -239,15 +242,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                     cx.event(Event::Ignored { from, why: Ignored::Impossible });
                     return Ok(());
                 }
-                let _ = self.step(
-                    Input::Replica(replica::Input::Message {
-                        from,
-                        header,
-                        entries: &entries,
-                        chunk,
-                    }),
-                    cx,
-                );
+                let input = replica::Input::Message { from, header, entries: &entries, chunk };
+                let _ = self.step(Input::Replica(input), cx);
                 cx.buffers.entries.keep(&mut entries);
             }
             Topic::Proposals => proposals::hear(self, from, bytes, cx)?,

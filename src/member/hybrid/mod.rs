@@ -274,8 +274,8 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
         self.constitution().send(Members::only(to), Topic::Proposals, message, cx);
     }
 
-    fn state_mut(&mut self) -> &mut Encoded<S> {
-        self.group.replica_mut().first_state()
+    fn replica_mut(&mut self) -> &mut Replica<Encoded<S>> {
+        self.group.replica_mut()
     }
 
     fn feed(

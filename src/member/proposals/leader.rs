@@ -1,6 +1,6 @@
 //! How a leader takes proposals: in their order, and each once. It keeps nothing about a proposer beside the requests themselves.
 
-use super::{Message, Offer, with_proposer};
+use super::{Lack, Message, Offer};
 use crate::codec::{Codec, Malformed};
 use crate::id::{Index, Slot};
 use crate::member::Mode;
@@ -22,7 +22,9 @@ pub(in crate::member) fn hear(
         Message::Offer(it) if client_behind(it.session).is_none() => it,
         Message::Offer(_) => return Err(Malformed),
         Message::Lacks { session, from: number } => {
-            with_proposer(cx, |it, _| it.hear_lack(from, session, number));
+            cx.waiting.lack.clear();
+            // A board that makes no proposals has no room.
+            let _ = cx.waiting.lack.push(Lack { leader: from, session, from: number });
             return Ok(());
         }
     };
@@ -51,6 +53,8 @@ pub(in crate::member) fn hear(
         }
         number = number.saturating_add(1);
     }
+    #[cfg(feature = "alloc")]
+    cx.hasten_commits(mode);
     Ok(())
 }
 

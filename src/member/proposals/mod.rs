@@ -23,7 +23,7 @@ use super::mode::{CommandOf, Context, Own};
 use super::requests::Unfit;
 use super::{Member, Mode, Status};
 use crate::bounded::List;
-use crate::id::{ClientId, Index};
+use crate::id::{ClientId, Index, Slot};
 use crate::limits::MAY_PROPOSE;
 #[cfg(doc)]
 use crate::pace::Window;
@@ -53,6 +53,14 @@ struct Offer {
 crate::impl_codec!(enum Message { 0 => Offer(offer), 1 => Lacks { session, from } });
 crate::impl_codec!(struct Offer { session, unopened_at, oldest, first });
 
+/// A leader lacks the proposals of a session from a number on.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Lack {
+    leader: Slot,
+    session: ClientId,
+    from: u64,
+}
+
 /// Has a proposer from the first proposal on.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Proposals(List<Proposer, { MAY_PROPOSE as usize }>);
@@ -62,30 +70,27 @@ impl Proposals {
     pub(super) fn deadline(&self, own: &Own) -> Option<Instant> {
         self.0.first().filter(|_| MAY_PROPOSE)?.deadline(own)
     }
-}
 
-/// Lets the proposer work, if there is one.
-#[inline]
-fn with_proposer(cx: &mut Context<'_>, work: impl FnOnce(&mut Proposer, &mut Context<'_>)) {
-    if MAY_PROPOSE && !cx.waiting.proposals.0.is_empty() {
-        let mut proposals = core::mem::take(&mut cx.waiting.proposals);
-        if let Some(proposer) = proposals.0.first_mut() {
-            work(proposer, cx);
-        }
-        cx.waiting.proposals = proposals;
+    #[inline]
+    fn proposer(&mut self) -> Option<&mut Proposer> {
+        self.0.first_mut().filter(|_| MAY_PROPOSE)
     }
-}
 
-/// Gives the leader the proposals that are due.
-#[inline]
-pub(super) fn send(mode: &mut impl Mode, cx: &mut Context<'_>) {
-    with_proposer(cx, |it, cx| it.send(mode, cx));
-}
+    /// Gives the leader the proposals that are due.
+    #[inline]
+    pub(super) fn send(&mut self, mode: &mut impl Mode, cx: &mut Context<'_>) {
+        if let Some(proposer) = self.proposer() {
+            proposer.send(mode, cx);
+        }
+    }
 
-/// Ends a step: reports the proposals that have ended. All end if the member no longer runs.
-#[inline]
-pub(super) fn follow(mode: &mut impl Mode, is_running: bool, cx: &mut Context<'_>) {
-    with_proposer(cx, |it, cx| it.follow(mode, is_running, cx));
+    /// Ends a step: reports the proposals that have ended. All end if the member no longer runs.
+    #[inline]
+    pub(super) fn follow(&mut self, mode: &mut impl Mode, is_usable: bool, cx: &mut Context<'_>) {
+        if let Some(proposer) = self.proposer() {
+            proposer.follow(mode, is_usable, cx);
+        }
+    }
 }
 
 impl<M: Mode> Member<M> {
@@ -105,7 +110,7 @@ impl<M: Mode> Member<M> {
     /// # use quorate::{Machine, lease::*, member::{*, client::Outcome}, time::Now};
     /// # fn example(member: &mut Member<Raft<Table>>, now: Now, command: Command) -> Result<(), Box<dyn std::error::Error>> {
     /// let number = member.propose(now, &command)?;
-    /// // After each step from now on:
+    /// // After each step that has an `Output::Outcomes`:
     /// for (ended, outcome) in member.outcomes() {
     ///     if let Outcome::Done(response) = outcome {
     ///         println!("proposal {ended} of {number} has the response {response:?}");
@@ -142,7 +147,7 @@ impl<M: Mode> Member<M> {
         if self.mode.replica().is_too_large() {
             self.check_growth(now, &bytes)?;
         }
-        let proposers = &mut self.waiting.proposals.0;
+        let proposers = &mut self.proposals.0;
         if proposers.is_empty() {
             let _ = proposers.push(Proposer::new(&self.own));
         }

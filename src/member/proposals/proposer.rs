@@ -1,14 +1,14 @@
 //! The proposals of this member, from its host to their outcomes.
 
-use super::{Message, Offer, leader};
+use super::{Lack, Message, Offer, leader};
 use crate::bounded::Ring;
 use crate::codec::Count;
-use crate::id::{ClientId, Index, Slot, Term};
+use crate::id::{ClientId, EntryId, Index, Slot, Term};
 use crate::limits::PROPOSALS;
 use crate::member::client::{Outcome, Refusal};
 use crate::member::encoded::{Encoded, SharedCommand};
 use crate::member::mode::{Context, Own, ResponseOf};
-use crate::member::{Mode, Output, State};
+use crate::member::{Mode, Output, State, Status};
 use crate::pace::{Retry, Window};
 use crate::replica::{self, Body, Replica, Request};
 use crate::rng::Rng;
@@ -23,6 +23,13 @@ struct Proposal {
     since: Instant,
     /// The bytes of all earlier proposals.
     offset: u64,
+}
+
+impl Proposal {
+    #[inline]
+    fn is_overdue(&self, cx: &Context<'_>) -> bool {
+        cx.now.mono.since(self.since) >= patience(cx.own)
+    }
 }
 
 /// Who gets the proposals.
@@ -47,6 +54,8 @@ pub(super) struct Proposer {
     oldest: u64,
     bytes: u64,
     session: Session,
+    /// The last entry that was applied when the proposer last looked.
+    applied: EntryId,
     /// Draws the sessions.
     rng: Rng,
     /// The highest number that any leader may have in this session.
@@ -59,10 +68,13 @@ pub(super) struct Proposer {
     /// Whether the leader was asked what it lacks.
     has_asked: bool,
     retry: Retry,
+    /// When the oldest proposal is late. The origin stands for a timer that starts in the next step.
+    late_at: Instant,
     window: Window,
 }
 
 /// How long a proposal waits for its outcome. A client waits as long.
+#[inline]
 fn patience(own: &Own) -> Span {
     own.config.timeout.times(20).max(Span::secs(10))
 }
@@ -76,6 +88,7 @@ impl Proposer {
             oldest: 1,
             bytes: 0,
             session: Session::None,
+            applied: EntryId::ZERO,
             rng: Rng::new(own.run.number.rotate_left(32)),
             last_offered: 0,
             route: None,
@@ -83,6 +96,7 @@ impl Proposer {
             is_due: false,
             has_asked: false,
             retry: Retry::between(timeout.divided(5), timeout.times(4)),
+            late_at: Instant::ORIGIN,
             window: Window::NEW,
         }
     }
@@ -108,7 +122,7 @@ impl Proposer {
             return Some(oldest.since);
         }
         let gives_up_at = oldest.since.after(patience(own));
-        Some(self.route.map_or(gives_up_at, |_| gives_up_at.min(self.retry.due())))
+        Some(self.route.map_or(gives_up_at, |_| gives_up_at.min(self.late_at)))
     }
 
     #[inline]
@@ -174,11 +188,16 @@ impl Proposer {
             self.has_asked = false;
             self.retry.end_back_off();
             self.window = Window::NEW;
+            self.late_at = Instant::ORIGIN;
         }
-        if self.next == self.oldest && !self.retry.has_backed_off() {
-            self.retry.begin(cx.now.mono);
+        if self.late_at == Instant::ORIGIN {
+            self.late_at = cx.now.mono.after(self.retry.wait());
         }
-        let is_late = route.is_some() && self.retry.take_due(cx.now.mono);
+        let is_late = route.is_some() && cx.now.mono >= self.late_at;
+        if is_late {
+            self.retry.repeat(cx.now.mono);
+            self.late_at = self.retry.due();
+        }
         match leader {
             // The member submits nothing during a sync, and its queue should have room for clients then.
             Some(_) if leads && cx.journal.is_syncing() => self.rewind_if(is_late),
@@ -214,6 +233,9 @@ impl Proposer {
     /// Sends the leader as many proposals as the window allows. Asks it what it lacks, if they are late.
     #[inline(never)]
     fn forward(&mut self, mode: &impl Mode, leader: Slot, is_late: bool, cx: &mut Context<'_>) {
+        if let Some(lack) = cx.waiting.lack.pop() {
+            self.hear_lack(lack);
+        }
         if let Some(offer) = self.offer().filter(|_| is_late) {
             self.has_asked = true;
             mode.send_for_proposals(leader, encoding!(Message::Offer(offer)), cx);
@@ -236,24 +258,39 @@ impl Proposer {
         }
     }
 
-    pub(super) fn hear_lack(&mut self, from: Slot, session: ClientId, number: u64) {
+    fn hear_lack(&mut self, Lack { leader, session, from }: Lack) {
         let is_meant = self.offer().is_some_and(|it| it.session == session)
-            && self.route.is_some_and(|it| it.leader == from);
+            && self.route.is_some_and(|it| it.leader == leader);
         if is_meant && core::mem::take(&mut self.has_asked) {
-            self.next = self.next.min(number).max(self.oldest);
+            self.next = self.next.min(from).max(self.oldest);
             self.window.lost();
             self.retry.end_back_off();
         }
     }
 
     #[inline]
-    pub(super) fn follow(&mut self, mode: &mut impl Mode, is_running: bool, cx: &mut Context<'_>) {
-        let oldest = self.oldest;
-        let offset = self.proposals.get(0).map_or(self.bytes, |it| it.offset);
+    pub(super) fn follow(&mut self, mode: &mut impl Mode, is_usable: bool, cx: &mut Context<'_>) {
+        let is_running = is_usable && mode.status() == Status::Running;
+        let applied = mode.replica().applied().entry;
         let Some(responses) = mode.state_mut().effects.responses() else { return };
         responses.outcomes.clear();
-        responses.first = oldest;
-        let is_usable = mode.why_unusable().is_none();
+        let is_overdue = self.proposals.get(0).is_some_and(|it| it.is_overdue(cx));
+        if applied != self.applied || responses.has_gap || !is_running || is_overdue {
+            responses.first = self.oldest;
+            self.applied = applied;
+            self.conclude(mode, (is_usable, is_running), cx);
+        }
+    }
+
+    #[inline(never)]
+    fn conclude(
+        &mut self,
+        mode: &mut impl Mode,
+        (is_usable, is_running): (bool, bool),
+        cx: &mut Context<'_>,
+    ) {
+        let oldest = self.oldest;
+        let offset = self.proposals.get(0).map_or(self.bytes, |it| it.offset);
         let has_seen_all = is_usable && self.take_responses(mode);
         if self.oldest > oldest {
             self.measure(offset, cx);
@@ -262,8 +299,7 @@ impl Proposer {
             self.give_up(mode, |it| !is_running || it.oldest <= it.last_offered);
             self.session = Session::None;
         }
-        let is_overdue = |it: &Proposal| cx.now.mono.since(it.since) >= patience(cx.own);
-        self.give_up(mode, |it| it.proposals.get(0).is_some_and(is_overdue));
+        self.give_up(mode, |it| it.proposals.get(0).is_some_and(|it| it.is_overdue(cx)));
         self.follow_session(mode);
         if self.oldest > oldest {
             self.next = self.next.max(self.oldest);
@@ -347,7 +383,8 @@ impl Proposer {
             Some(round_trip) => self.retry.measure(round_trip),
             None => self.retry.end_back_off(),
         }
-        self.retry.begin(now);
+        let is_idle = self.proposals.is_empty();
+        self.late_at = if is_idle { Instant::ORIGIN } else { now.after(self.retry.wait()) };
     }
 
     /// Notices that the session has opened, or was evicted.

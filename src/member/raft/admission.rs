@@ -1,7 +1,7 @@
 //! Carries introductions and answers between the gates of two members: a knock, a challenge, the introduction, and its answer.
 
 use super::links::Token;
-use super::messages::{Answer, Content, Envelope, HasLeft, Message};
+use super::messages::{Answer, Content, Envelope, HasLeft, LINKED, Message};
 use super::{End, Phase, Raft};
 use crate::bounded::List;
 use crate::id::{EntryId, Index, NodeId, Slot};
@@ -27,22 +27,20 @@ impl<S: State> Raft<S> {
         rest: Encoding<'_>,
         cx: &mut Context<'_>,
     ) {
-        let Some(&Entry { node, .. }) = self.book.entry(to) else { return };
+        let Some(entry @ &Entry { node, .. }) = self.book.entry(to) else { return };
         let link =
             self.links.to.get(&node).filter(|it| it.sends && cx.journal.is_durable(it.promise));
         let Some((run, _)) = link.and_then(|it| it.speaker) else { return };
-        if self.book.is_member(to, MemberId { node, incarnation: run.incarnation }) {
+        if self.book.is_seat_of((to, entry), MemberId { node, incarnation: run.incarnation }) {
             let (log, durable) = (self.replica.raft().log(), self.replica.raft().durable());
             let stored = log.term_at(durable).map_or(EntryId::ZERO, |it| EntryId::new(it, durable));
-            let message = Message::Linked(
-                Envelope { to: run.number, identity: self.gate.me.identity, stored },
-                content,
-            );
-            cx.send(node, encoding!(message; |sink| rest(sink)));
+            let envelope = Envelope { to: run.number, identity: self.gate.me.identity, stored };
+            cx.send(node, encoding!(LINKED, envelope, content; |sink| rest(sink)));
         }
     }
 
     /// A frame counts for a slot only if it is meant for this run, and the gate has accepted its sender's run and identity.
+    #[inline]
     pub(super) fn admit(
         &mut self,
         (node, run): (NodeId, Run),
@@ -59,8 +57,8 @@ impl<S: State> Raft<S> {
     }
 
     pub(super) fn slot_of(&self, id: MemberId) -> Option<Slot> {
-        let slots = self.book.others().filter(|it| it.1.node == id.node);
-        slots.map(|it| it.0).find(|it| self.book.is_member(*it, id))
+        let mut all = self.book.page.members.iter();
+        all.find(|it| self.book.is_seat_of((*it.0, it.1), id)).map(|it| *it.0)
     }
 
     pub(super) fn knock(&mut self, cx: &mut Context<'_>) {
@@ -82,6 +80,7 @@ impl<S: State> Raft<S> {
     }
 
     /// A member describes itself only while all that its gate has promised is durable.
+    #[inline(never)]
     pub(super) fn send_descriptions(&mut self, cx: &mut Context<'_>) {
         if !cx.journal.is_durable(self.promise) {
             return;
@@ -217,8 +216,11 @@ impl<S: State> Raft<S> {
     }
 
     /// A member with a new identity closes all links, so no entry travels under a former one.
+    #[inline]
     pub(super) fn obey_gate(&mut self, cx: &mut Context<'_>) {
-        self.store_gate(cx);
+        if self.gate.has_write() {
+            self.store_gate(cx);
+        }
         if self.gate.take_change() {
             self.links.close();
         }

@@ -10,10 +10,12 @@ use crate::membership::gate::{Description, Greeting, Page, Progress, Refusal};
 use crate::membership::roster::MemberId;
 use crate::replica::Header;
 
+/// Begins a message that counts only between members that have met. An [`Envelope`] and a [`Content`] follow.
+pub(super) const LINKED: u8 = 0;
+
+/// The other messages.
 #[allow(clippy::large_enum_variant, reason = "without an allocator, lists must be inline")]
 pub(super) enum Message {
-    /// Counts only between members that have met.
-    Linked(Envelope, Content),
     /// Asks for a challenge.
     Knock,
     /// Asks the receiver who it is. A member introduces itself, and any other node asks to join.
@@ -95,7 +97,6 @@ impl_codec!(enum HasLeft { 0 => ForGood });
 impl_codec!(struct Seat { identity, slot, since, page });
 impl_codec!(enum Content { 0 => Raft(header), 1 => Merging, 2 => Applicant(node), 3 => Remove(node, roster), 4 => Succession(removal), 5 => Proposals });
 impl_codec!(enum Message {
-    0 => Linked(envelope, content),
     1 => Knock,
     2 => Challenge(token),
     3 => Introduction { challenge, name, greeting, by },

@@ -12,6 +12,7 @@ mod upgrade;
 
 use super::buffers::Encoding;
 use super::encoded::{Command, Encoded};
+use super::entries::NewEntries;
 use super::frames::{Fragment, Fragments};
 use super::journal::Written;
 use super::mode::{Context, Drive, ForMerging, Own, Run};
@@ -31,7 +32,7 @@ use crate::replica::{Input, Output, Replica};
 use crate::rules::agreement::{Agreement, HeldBy};
 use crate::time::{Instant, Now};
 use links::{Links, Token};
-use messages::{Content, HasLeft, Message, UPGRADE};
+use messages::{Content, Envelope, HasLeft, LINKED, Message, UPGRADE};
 use roster::{Removal, Succession};
 
 /// The [`Mode`] of a group that tolerates crashes. It needs a majority of its members, and believes all of them.
@@ -133,8 +134,18 @@ impl<S: State> Raft<S> {
         matches!(self.phase, Phase::Introducing(_) | Phase::Running)
     }
 
-    /// Steps the replica. The book and the gate follow it before anything is sent.
+    #[inline]
     fn step(&mut self, input: Input<'_, Command>, cx: &mut Context<'_>) -> Result<(), Refused> {
+        self.step_with(input, &mut NewEntries::default(), cx)
+    }
+
+    /// Steps the replica. The book and the gate follow it before anything is sent.
+    fn step_with(
+        &mut self,
+        input: Input<'_, Command>,
+        new: &mut NewEntries<'_>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Refused> {
         let mut outputs = cx.buffers.of_replica.take();
         let (mut written, as_of) = (self.replica.raft().log().last().index, self.book.page.as_of);
         let applied = self.replica.applied().entry.index;
@@ -151,15 +162,16 @@ impl<S: State> Raft<S> {
         }
         self.gate.follow(cx.now.mono, &self.replica, &self.book);
         self.obey_gate(cx);
-        for &output in outputs.iter() {
+        for output in outputs.iter() {
             match output {
                 Output::Send { to, header } => {
-                    let body: Encoding<'_> = &|sink| log::encode_body(&self.replica, &header, sink);
-                    to.iter().for_each(|to| self.send(to, Content::Raft(header), body, cx));
+                    let body: Encoding<'_> = &|sink| new.encode_body(&self.replica, header, sink);
+                    to.iter().for_each(|to| self.send(to, Content::Raft(*header), body, cx));
                 }
-                other => log::perform(&self.replica, other, cx),
+                other => new.perform(&self.replica, other, cx),
             }
         }
+        new.end(cx);
         cx.buffers.of_replica.keep(&mut outputs);
         if self.replica.raft().stopped().is_some() && self.why_unusable().is_some() {
             self.store_commit(cx);
@@ -185,17 +197,112 @@ impl<S: State> Raft<S> {
         cx.record(Kind::Committed, encoding!(self.committed));
     }
 
+    /// Whether it is time to repeat requests. If so, the next time is a heartbeat later.
+    fn take_repetition(&mut self, now: Instant) -> bool {
+        let is_due = self.repeat_at <= now;
+        if is_due {
+            self.repeat_at = now.after(self.replica.raft().config().heartbeat);
+        }
+        is_due
+    }
+
+    /// Ends a step of a member that does not run.
+    #[inline(never)]
+    fn advance_phase(&mut self, cx: &mut Context<'_>) {
+        let repeats = self.take_repetition(cx.now.mono);
+        match self.phase {
+            Phase::Applying if repeats => {
+                let own = cx.own;
+                let contacts = own.config.contacts.iter().filter(|it| it.id != own.node);
+                contacts.for_each(|it| cx.send(it.id, encoding!(Message::Apply)));
+            }
+            Phase::Introducing(quarantine) => {
+                if repeats && self.gate.asks() {
+                    self.knock_at_strangers(cx);
+                }
+                self.gate.follow(cx.now.mono, &self.replica, &self.book);
+                self.obey_gate(cx);
+                self.await_admission(quarantine, cx);
+            }
+            Phase::Ending(end) if cx.journal.is_durable(self.promise) => {
+                self.phase = Phase::Ended(end);
+            }
+            _ => {}
+        }
+    }
+
+    /// Does what a running member does from time to time.
+    #[inline(never)]
+    fn do_chores(&mut self, cx: &mut Context<'_>) {
+        if self.take_repetition(cx.now.mono) {
+            self.repeat_removals(cx);
+            if self.replica.raft().leader().is_none() {
+                self.knock_at_strangers(cx);
+            }
+        }
+        if self.record_at <= cx.now.mono {
+            self.record_at = cx.now.mono.after(gate::RECORD);
+            self.note_stored(cx);
+        }
+    }
+
+    /// Handles a message by which nodes meet or join.
+    #[inline(never)]
+    fn hear_unlinked(
+        &mut self,
+        (node, run): (NodeId, Run),
+        mut bytes: &[u8],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Malformed> {
+        let id = MemberId { node, incarnation: run.incarnation };
+        let is_current = |by: &Description, token| {
+            let is_sender =
+                by.node == id && by.run == gate::Run { starts: run.starts, number: run.number };
+            is_sender && self.links.is_current(node, (run, by.identity), token, cx)
+        };
+        match Message::decode(&mut bytes)? {
+            message if self.phase == Phase::Applying => {
+                self.hear_as_applicant(node, message, cx)?;
+            }
+            _ if !self.is_member() => {}
+            Message::Knock => self.challenge(node, cx),
+            Message::Challenge(token) => {
+                self.note_seated(node, cx);
+                let _ = self.challenges.insert(node, token);
+            }
+            Message::Introduction { challenge, name, greeting, by }
+                if greeting.from == id && is_current(&by, challenge) =>
+            {
+                self.hear_introduction(run, name, (greeting, &by), cx);
+            }
+            Message::Answer(it) if is_current(&it.by, it.to) => {
+                // One member that has applied the removal is enough. Most of those that this one knows may have left too.
+                let has_left = decode_all(bytes) == Ok(HasLeft::ForGood);
+                if has_left && self.gate.is_of_group(&it.by) && !self.gate.asks() {
+                    self.end(End::Left, cx);
+                } else {
+                    self.hear_answer(run, &it, cx);
+                }
+            }
+            Message::Apply => self.tell_leader(Content::Applicant(node), cx),
+            Message::Join { challenge, name } => self.hear_join(id, challenge, name, cx),
+            Message::Introduction { .. } | Message::Answer(_) | Message::Seated(..) => {}
+        }
+        Ok(())
+    }
+
+    #[inline]
     fn hear_member<'a>(
         &mut self,
         from: Slot,
-        content: Content,
+        content: &Content,
         rest: &'a [u8],
         cx: &mut Context<'_>,
     ) -> Result<ForMerging<'a>, Malformed> {
-        match content {
+        match *content {
             _ if self.phase != Phase::Running => {}
             Content::Merging => return Ok(Some((from, rest))),
-            Content::Raft(header)
+            Content::Raft(ref header)
                 if cx.holds_back_append(self.replica.raft(), from, &header.message) => {}
             Content::Raft(header) => {
                 let mut entries = cx.buffers.entries.take();
@@ -204,13 +311,13 @@ impl<S: State> Raft<S> {
                 if let Fit::Ask(question) = fit {
                     self.send(from, Content::Raft(question), encoding!(()), cx);
                 } else if fit.may_take() {
-                    let _ =
-                        self.step(Input::Message { from, header, entries: &entries, chunk }, cx);
+                    let input = Input::Message { from, header, entries: &entries, chunk };
+                    let _ = self.step_with(input, &mut NewEntries::received(&header, rest), cx);
                 }
                 cx.buffers.entries.keep(&mut entries);
             }
             Content::Proposals => proposals::hear(self, from, rest, cx)?,
-            _ if content == UPGRADE => self.hear_upgrade(from, rest, cx)?,
+            _ if *content == UPGRADE => self.hear_upgrade(from, rest, cx)?,
             request => self.hear_as_leader(request, cx),
         }
         Ok(None)
@@ -272,57 +379,36 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
     }
 
     fn synced(&mut self, written: &Written, cx: &mut Context<'_>) {
-        let inputs = [written.log.map(Input::Persisted), written.snapshot.map(Input::Stored)];
-        if self.is_member() {
-            inputs.into_iter().flatten().for_each(|it| _ = self.step(it, cx));
+        if !self.is_member() {
+            return;
+        }
+        if let Some(receipt) = written.log {
+            let _ = self.step(Input::Persisted(receipt), cx);
+        }
+        if let Some(snapshot) = written.snapshot {
+            let _ = self.step(Input::Stored(snapshot), cx);
         }
     }
 
     fn hear<'a>(
         &mut self,
         (node, run): (NodeId, Run),
-        mut bytes: &'a [u8],
+        bytes: &'a [u8],
         cx: &mut Context<'_>,
     ) -> Result<ForMerging<'a>, Malformed> {
-        let id = MemberId { node, incarnation: run.incarnation };
-        let is_current = |by: &Description, token| {
-            let is_sender =
-                by.node == id && by.run == gate::Run { starts: run.starts, number: run.number };
-            is_sender && self.links.is_current(node, (run, by.identity), token, cx)
+        let Some((&LINKED, mut bytes)) = bytes.split_first() else {
+            return self.hear_unlinked((node, run), bytes, cx).map(|()| None);
         };
-        match Message::decode(&mut bytes)? {
-            message if self.phase == Phase::Applying => {
-                self.hear_as_applicant(node, message, cx)?;
-            }
-            _ if !self.is_member() => {}
-            Message::Linked(envelope, content) => match self.admit((node, run), envelope, cx) {
-                Some(from) => return self.hear_member(from, content, bytes, cx),
-                None => self.challenge(node, cx),
-            },
-            Message::Knock => self.challenge(node, cx),
-            Message::Challenge(token) => {
-                self.note_seated(node, cx);
-                let _ = self.challenges.insert(node, token);
-            }
-            Message::Introduction { challenge, name, greeting, by }
-                if greeting.from == id && is_current(&by, challenge) =>
-            {
-                self.hear_introduction(run, name, (greeting, &by), cx);
-            }
-            Message::Answer(it) if is_current(&it.by, it.to) => {
-                // One member that has applied the removal is enough. Most of those that this one knows may have left too.
-                let has_left = decode_all(bytes) == Ok(HasLeft::ForGood);
-                if has_left && self.gate.is_of_group(&it.by) && !self.gate.asks() {
-                    self.end(End::Left, cx);
-                } else {
-                    self.hear_answer(run, &it, cx);
-                }
-            }
-            Message::Apply => self.tell_leader(Content::Applicant(node), cx),
-            Message::Join { challenge, name } => self.hear_join(id, challenge, name, cx),
-            Message::Introduction { .. } | Message::Answer(_) | Message::Seated(..) => {}
+        let envelope = Envelope::decode(&mut bytes)?;
+        let content = Content::decode(&mut bytes)?;
+        if !self.is_member() {
+            return Ok(None);
         }
-        Ok(None)
+        let Some(from) = self.admit((node, run), envelope, cx) else {
+            self.challenge(node, cx);
+            return Ok(None);
+        };
+        self.hear_member(from, &content, bytes, cx)
     }
 
     fn send_for_merging(&self, to: Slot, message: Encoding<'_>, cx: &mut Context<'_>) {
@@ -335,8 +421,8 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
         self.send(to, Content::Proposals, message, cx);
     }
 
-    fn state_mut(&mut self) -> &mut Encoded<S> {
-        self.replica.first_state()
+    fn replica_mut(&mut self) -> &mut Replica<Encoded<S>> {
+        &mut self.replica
     }
 
     fn feed(&mut self, input: Input<'_, Command>, cx: &mut Context<'_>) -> Result<(), Refused> {
@@ -351,28 +437,8 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
     }
 
     fn settle(&mut self, cx: &mut Context<'_>) {
-        let (now, repeats) = (cx.now.mono, self.repeat_at <= cx.now.mono);
-        if repeats {
-            self.repeat_at = now.after(self.replica.raft().config().heartbeat);
-        }
-        match self.phase {
-            Phase::Applying if repeats => {
-                let own = cx.own;
-                let contacts = own.config.contacts.iter().filter(|it| it.id != own.node);
-                contacts.for_each(|it| cx.send(it.id, encoding!(Message::Apply)));
-            }
-            Phase::Introducing(quarantine) => {
-                if repeats && self.gate.asks() {
-                    self.knock_at_strangers(cx);
-                }
-                self.gate.follow(now, &self.replica, &self.book);
-                self.obey_gate(cx);
-                self.await_admission(quarantine, cx);
-            }
-            Phase::Ending(end) if cx.journal.is_durable(self.promise) => {
-                self.phase = Phase::Ended(end);
-            }
-            _ => {}
+        if self.phase != Phase::Running {
+            self.advance_phase(cx);
         }
         if self.phase == Phase::Running {
             if cx.is_due(self.replica.deadline()) {
@@ -385,15 +451,8 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
             if !self.agreement.is_settled(self.replica.state().edition()) {
                 self.follow_agreement(cx);
             }
-            if repeats {
-                self.repeat_removals(cx);
-                if self.replica.raft().leader().is_none() {
-                    self.knock_at_strangers(cx);
-                }
-            }
-            if self.record_at <= now {
-                self.record_at = now.after(gate::RECORD);
-                self.note_stored(cx);
+            if self.repeat_at.min(self.record_at) <= cx.now.mono {
+                self.do_chores(cx);
             }
             if self.book.have_left() {
                 self.end(End::Left, cx);
@@ -401,7 +460,9 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
         }
         if self.is_member() {
             self.knock(cx);
-            self.send_descriptions(cx);
+            if !(self.challenges.is_empty() && self.answers.is_empty()) {
+                self.send_descriptions(cx);
+            }
         }
     }
 

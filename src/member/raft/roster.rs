@@ -7,7 +7,7 @@ use super::links::Token;
 use super::messages::{Content, Message, Seat};
 use super::{End, Phase, Raft};
 use crate::codec::Malformed;
-use crate::id::{Index, NodeId, Slot};
+use crate::id::{Index, Members, NodeId, Slot};
 use crate::limits::Limit;
 use crate::machine::Refused;
 use crate::member::State;
@@ -103,13 +103,14 @@ impl<S: State> Raft<S> {
 
     /// The leader enters each founder with the incarnation that its gate remembers, so that members which join later know it too.
     pub(super) fn enter_founders(&mut self, cx: &mut Context<'_>) {
-        let is_missing = |slot| self.replica.roster().member(slot).is_none();
-        if !self.may_change_roster()
-            || !self.replica.raft().configuration().members().iter().any(is_missing)
-        {
+        if !self.may_change_roster() {
             return;
         }
-        if let Some((slot, id)) = self.gate.unlisted_founder(&self.book, |it| !is_missing(it)) {
+        let listed: Members = self.replica.roster().members().map(|it| it.0).collect();
+        if self.replica.raft().configuration().members().minus(listed).is_empty() {
+            return;
+        }
+        if let Some((slot, id)) = self.gate.unlisted_founder(&self.book, |it| listed.contains(it)) {
             self.enter(id, Some(slot), cx);
         }
     }

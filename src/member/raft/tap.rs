@@ -1,6 +1,6 @@
 //! What the oracles of a simulator read in the frames between members with Raft alone.
 
-use super::messages::{Content, Message};
+use super::messages::{Content, Envelope, LINKED};
 use crate::codec::Codec;
 use crate::id::NodeId;
 use crate::limits::RAFT_MESSAGE;
@@ -22,6 +22,6 @@ impl Tap {
 }
 
 fn changes_in(mut message: &[u8]) -> Option<Vec<u8>> {
-    let decoded = Message::decode(&mut message).ok()?;
-    matches!(decoded, Message::Linked(_, Content::Merging)).then(|| message.to_vec())
+    let decoded = <(u8, Envelope, Content)>::decode(&mut message).ok()?;
+    matches!(decoded, (LINKED, _, Content::Merging)).then(|| message.to_vec())
 }

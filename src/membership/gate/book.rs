@@ -120,10 +120,15 @@ impl<A> Book<A> {
 
     /// Whether this incarnation of a node is the member at a slot, and has not left.
     pub fn is_member(&self, slot: Slot, id: MemberId) -> bool {
-        let is_it = |entry: &Entry<A>| {
-            entry.node == id.node && entry.incarnation.is_none_or(|it| it == id.incarnation)
-        };
-        self.others().any(|(other, entry)| other == slot && is_it(entry))
+        self.entry(slot).is_some_and(|entry| self.is_seat_of((slot, entry), id))
+    }
+
+    /// The same, for a caller that has the slot's entry.
+    #[inline]
+    pub(crate) fn is_seat_of(&self, (slot, entry): (Slot, &Entry<A>), id: MemberId) -> bool {
+        entry.node == id.node
+            && entry.incarnation.is_none_or(|it| it == id.incarnation)
+            && self.is_other(slot, entry.leaves)
     }
 
     /// The slot of a member that joined with an entry that this node's log lacks. Such a member may lead, and
@@ -180,6 +185,7 @@ impl<A: Clone + PartialEq> Book<A> {
     /// Updates the book from a replica, and returns whether it changed. `log_has_changed` says that an entry
     /// about members was written or removed since the last call. Otherwise the log is read only if the
     /// replica has applied a change of the members. `amend` may change the addresses of a new page.
+    #[inline]
     pub fn follow<S: StateMachine>(
         &mut self,
         replica: &Replica<S>,
@@ -198,6 +204,17 @@ impl<A: Clone + PartialEq> Book<A> {
             return false;
         }
         self.seen = Some(seen);
+        self.rewrite(replica, belong, written, amend)
+    }
+
+    #[inline(never)]
+    fn rewrite<S: StateMachine>(
+        &mut self,
+        replica: &Replica<S>,
+        belong: Members,
+        written: fn(Address) -> A,
+        amend: impl FnOnce(&Roster, &mut Page<A>),
+    ) -> bool {
         let roster = replica.roster_of_log();
         let mut page = self.page_for_others(&roster, self.page.as_of, belong, written);
         // A restart forgets which removals are committed. The log still shows whose slot was vacated.
@@ -259,6 +276,7 @@ impl<A: Clone + PartialEq> Book<A> {
 
 /// The index up to which a replica has applied its log, and the members of the configuration there or of any
 /// later one in its log. A member that is in none of them has certainly left.
+#[inline]
 pub fn belonging<S: StateMachine>(replica: &Replica<S>) -> (Index, Members) {
     let (applied, log) = (replica.applied().entry.index, replica.raft().log());
     let later = log.configurations().filter(|it| it.at > applied);

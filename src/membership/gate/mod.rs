@@ -353,6 +353,11 @@ impl Gate {
         self.to_write.remove(0)
     }
 
+    #[inline]
+    pub(crate) fn has_write(&self) -> bool {
+        !self.to_write.is_empty()
+    }
+
     /// Asks for a write of what the node keeps.
     pub fn keep(&mut self) {
         self.write(Urgency::Promise);
