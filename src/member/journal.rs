@@ -9,12 +9,13 @@ use super::buffers::bytes_in;
 #[cfg(not(feature = "alloc"))]
 use super::buffers::length_of;
 use super::buffers::{Encoding, USUAL};
-use super::frames::Checksum;
-use super::mode::{Context, Own};
+use super::mode::{Context, FIRST_FORMAT, FORMAT, Own};
 use super::records::{Found, Kind, Seal};
+use super::sum::Sum;
 use super::{Bytes, Output, Receipt};
 use crate::codec::{NoRoom, Sink};
 use crate::limits::{FRAME, by_backend};
+use crate::rules::RulesNumber;
 use crate::time::Instant;
 use crate::{pbft, raft};
 use core::mem::take;
@@ -45,9 +46,10 @@ struct Sync {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Journal {
     file: usize,
+    format: u8,
     /// The bytes that the host has not got yet; and the checksum and the length of the file with them.
     buffer: Bytes,
-    sum: Checksum,
+    sum: Sum,
     length: usize,
     /// The length at the last seal, and that at which the next image is due.
     sealed_length: usize,
@@ -71,8 +73,9 @@ impl Journal {
     pub(super) fn new(own: &Own, found: &Found<'_>) -> Self {
         Self {
             file: found.file,
+            format: FIRST_FORMAT,
             buffer: Bytes::new(),
-            sum: Checksum::NEW,
+            sum: Sum::NEW,
             length: 0,
             sealed_length: 0,
             longest: 0,
@@ -134,7 +137,8 @@ impl Sink for Context<'_> {
             }
         }
         self.journal.length = self.journal.length.saturating_add(bytes.len());
-        self.journal.sum.put(bytes)
+        self.journal.sum.add(bytes);
+        Ok(())
     }
 }
 
@@ -180,7 +184,7 @@ impl Context<'_> {
             salt: self.own.run.incarnation.number(),
             number: sealed.saturating_add(1),
             durable: durable.unwrap_or(0),
-            checksum: sum.0,
+            checksum: sum.value,
         };
         self.journal.sealed = self.record(Kind::Seal, encoding!(seal.words()));
         self.journal.sealed_length = self.journal.length;
@@ -214,18 +218,43 @@ impl Context<'_> {
         }
         let it = &mut *self.journal;
         if it.durable.is_some() && it.image.is_none() && it.length >= it.longest {
-            (it.file, it.length, it.sum) = (it.file ^ 1, 0, Checksum::NEW);
+            (it.file, it.length, it.sum) = (it.file ^ 1, 0, Sum::NEW);
             if !it.is_open {
                 self.output(Output::Erase { file: self.journal.file });
             }
-            let head = self.own.head();
-            self.journal.image = Some(self.record(Kind::Head, encoding!(head)));
+            self.journal.image = Some(self.record_head());
             image(self);
             self.seal();
             self.journal.longest =
                 self.journal.length.saturating_mul(3).saturating_add(self.journal.slack);
         }
         self.begin_sync();
+    }
+
+    /// Changes to the newer format once the state has rules 8. Until then an older program must be able to read the files.
+    #[inline]
+    pub(super) fn follow_rules(&mut self, rules: Option<RulesNumber>) {
+        if self.journal.format != FORMAT && rules >= Some(RulesNumber::EIGHTH) {
+            self.journal.format = FORMAT;
+            if self.journal.length > 0 {
+                self.record_head();
+            }
+        }
+    }
+
+    /// Says whose file this is, and which format the next records have. Returns as [`record`](Self::record).
+    #[cold]
+    fn record_head(&mut self) -> u64 {
+        let head = self.own.head(self.journal.format);
+        let number = self.record(Kind::Head, encoding!(head));
+        if self.journal.format == FORMAT {
+            let salt = self.own.run.incarnation.number();
+            let checksum = self.journal.sum.value;
+            let seal = Seal { salt, number: Seal::SWITCH, durable: 0, checksum };
+            self.journal.sum.switch();
+            self.record(Kind::Seal, encoding!(seal.words()));
+        }
+        number
     }
 
     /// Lets the records so far count, although the member is about to stop. No later record does.

@@ -111,6 +111,7 @@ pub(crate) mod sandbox;
 mod serve;
 mod start;
 mod step;
+mod sum;
 mod tickets;
 mod transfer;
 mod waiting;

@@ -34,8 +34,9 @@ pub trait Mode: Drive<<Self as Mode>::State, <Self as Mode>::Keys> {
 pub(super) type CommandOf<M> = <<M as Mode>::State as StateMachine>::Command;
 pub(super) type ResponseOf<M> = <<M as Mode>::State as StateMachine>::Response;
 
-/// The format of the files.
-const FORMAT: u8 = 1;
+/// The formats of the files: up to rules 7, and from rules 8 on.
+pub(super) const FIRST_FORMAT: u8 = 1;
+pub(super) const FORMAT: u8 = 2;
 /// The bit of [`Drive::NUMBER`] that says that members merge.
 pub(super) const MERGES: u8 = 0x80;
 
@@ -206,7 +207,9 @@ impl Own {
         let (group, mut rng) = ((fingerprint ^ capacities, modes), Rng::new(random));
         let (incarnation, starts) = match records.last::<Head>(Kind::Head)? {
             None => (Incarnation::new(rng.draw() >> 2).next(), 1),
-            Some((format, ..)) if format != FORMAT => return Err(RecoverError::Unreadable),
+            Some((format, ..)) if ![FIRST_FORMAT, FORMAT].contains(&format) => {
+                return Err(RecoverError::Unreadable);
+            }
             Some((_, former, ..)) if former != group => return Err(RecoverError::OtherConfig),
             Some((.., owner, _)) if owner != node => return Err(RecoverError::OtherNode(owner)),
             Some((.., run)) => (run.incarnation, run.starts.saturating_add(1)),
@@ -220,8 +223,8 @@ impl Own {
         })
     }
 
-    pub(super) const fn head(&self) -> Head {
-        (FORMAT, self.group, self.node, self.run)
+    pub(super) const fn head(&self, format: u8) -> Head {
+        (format, self.group, self.node, self.run)
     }
 }
 

@@ -8,8 +8,8 @@
 //! Zeros between records are padding, and no checksum covers them. A host that writes whole words adds them at a sync.
 
 use super::RecoverError;
-use super::frames::Checksum;
-use crate::codec::{Codec, Sink, decode_all, digest, take};
+use super::sum::Sum;
+use crate::codec::{Codec, decode_all, digest, take};
 
 /// What a record holds. The numbers are part of the format.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -64,6 +64,12 @@ pub(super) struct Seal {
 }
 
 impl Seal {
+    /// The number of a seal that lets no record count. From its first byte on, the [sum](super::sum) takes words.
+    ///
+    /// It follows a head of format 2. A program with rules 7 takes it for the newest seal, and refuses that format. Without it, such a
+    /// program would take the later records for a write that was cut off.
+    pub(super) const SWITCH: u64 = u64::MAX;
+
     /// The content of its record. The last word shows that the others are whole.
     pub(super) fn words(self) -> [u64; 5] {
         let Self { salt, number, durable, checksum } = self;
@@ -136,17 +142,22 @@ pub(super) struct Found<'a> {
 
 fn scan(file: usize, bytes: &[u8]) -> Found<'_> {
     let mut found = Found { file, records: Records::default(), last: None, rest: bytes };
-    let (mut unread, mut sum) = (Records(bytes), Checksum::NEW);
+    let (mut unread, mut sum) = (Records(bytes), Sum::NEW);
     loop {
         let from = unread.skip_padding().0;
         let Some((kind, _)) = unread.split() else { return found };
         if kind == Kind::Seal as u8 {
-            let last @ Some(_) = Seal::at(from).filter(|it| it.checksum == sum.0) else {
+            let last @ Some(seal) = Seal::at(from).filter(|it| it.checksum == sum.value) else {
                 return found;
             };
-            found = Found { file, records: Records(before(bytes, unread.0)), last, rest: unread.0 };
+            if seal.number == Seal::SWITCH {
+                sum.switch();
+            } else {
+                let records = Records(before(bytes, unread.0));
+                found = Found { file, records, last, rest: unread.0 };
+            }
         }
-        let _ = sum.put(before(from, unread.0));
+        sum.add(before(from, unread.0));
     }
 }
 

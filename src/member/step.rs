@@ -14,6 +14,7 @@ use crate::id::NodeId;
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::raft::DISK_PATIENCE;
 use crate::replica;
+use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now};
 
 impl<M: Mode> Machine for Member<M> {
@@ -160,6 +161,7 @@ impl<M: Mode> Member<M> {
             (cx.out)(Output::Status(*status));
             return Ok(());
         }
+        cx.follow_rules(mode.replica().state().rules_number());
         cx.finish(|cx| {
             founding.image(cx);
             mode.image(cx);

@@ -2,11 +2,12 @@
 
 use super::super::{Disk, Route, SandboxKeys};
 use super::Schedule;
-use crate::codec::{Codec, Sink, take};
-use crate::member::frames::{Checksum, Head};
+use crate::codec::{Codec, take};
+use crate::member::frames::Head;
 use crate::member::hybrid::liar::{Forger, encoded};
 use crate::member::records::{Kind, Seal};
 use crate::member::requests::Attempt;
+use crate::member::sum::Sum;
 use crate::member::{Bytes, Mode};
 use crate::time::Span;
 use alloc::vec::Vec;
@@ -54,18 +55,24 @@ impl Patch<'_> {
             Some((seal, kind, take(&mut file, length as usize).ok()?))
         })
         .collect();
-        let (mut all, mut sum, meant) = (Vec::new(), Checksum::NEW, nth.checked_rem(records.len()));
+        let (mut all, mut sum, meant) = (Vec::new(), Sum::NEW, nth.checked_rem(records.len()));
         for (nth, (seal, kind, content)) in records.into_iter().enumerate() {
             let (kind, content) = match seal {
                 // A record of any kind takes the place of the seal.
                 Some(_) if Some(nth) == meant => (self.how >> 2, self.bytes.to_vec()),
-                Some(it) => (Kind::Seal as u8, encoded(&Seal { checksum: sum.0, ..it }.words())),
+                Some(it) => {
+                    let words = Seal { checksum: sum.value, ..it }.words();
+                    if it.number == Seal::SWITCH {
+                        sum.switch();
+                    }
+                    (Kind::Seal as u8, encoded(&words))
+                }
                 None if Some(nth) == meant => (kind, self.apply(content)),
                 None => (kind, content.to_vec()),
             };
             let record =
                 [encoded(&(kind, u32::try_from(content.len()).unwrap_or(0))), content].concat();
-            let _ = sum.put(&record);
+            sum.add(&record);
             all.extend(record);
         }
         all
