@@ -39,7 +39,8 @@ pub(super) struct NewEntries<'a> {
 impl<'a> NewEntries<'a> {
     /// For a step that takes this message.
     pub(super) fn received(header: &Header, bytes: &'a [u8]) -> Self {
-        Self { range: range_of(header), received: Some(bytes), made: List::new() }
+        let range = range_of(header);
+        Self { range, received: range.map(|_| bytes), made: List::new() }
     }
 
     fn bytes_of(&self, range: Option<Range>) -> Option<&[u8]> {

@@ -7,7 +7,9 @@ use crate::codec::Codec;
 use crate::event::{Event, Ignored};
 use crate::id::NodeId;
 use crate::machine::{Machine, Outbox, Refused};
+use crate::member::client::Refusal;
 use crate::member::frames::Head;
+use crate::member::mode::CommandOf;
 use crate::member::{Bytes, Input, Member, Mode, Output, Receipt, RecoverError, Start, Status};
 use crate::time::{Instant, Span};
 use alloc::boxed::Box;
@@ -110,6 +112,25 @@ impl<O, F: FnMut(O)> Outbox<O> for Each<F> {
     }
 }
 
+/// The same for a host that copies what it needs.
+struct Borrowing<F>(F);
+
+impl<F: FnMut(Output)> Outbox<Output> for Borrowing<F> {
+    fn is_empty(&self) -> bool {
+        true
+    }
+    fn room(&self) -> usize {
+        usize::MAX
+    }
+    fn push(&mut self, output: Output) {
+        self.0(output);
+    }
+    fn perform(&mut self, output: &Output) -> bool {
+        self.0(output.clone());
+        true
+    }
+}
+
 impl<M: Mode> Host<M> {
     pub(super) fn new(node: NodeId, disk: Disk) -> Self {
         Self {
@@ -190,6 +211,20 @@ impl<M: Mode> Host<M> {
 }
 
 /// What an observer learns of an output.
+fn notes_of<M: Mode>(
+    member: &Member<M>,
+    output: &Output,
+    was_running: bool,
+) -> Vec<Note<M::State>> {
+    if *output != Output::Outcomes {
+        return Vec::from_iter(note_of(member, output, was_running));
+    }
+    let outcomes = member.outcomes();
+    outcomes
+        .map(|(number, it)| Note::Concluded(number, it.clone(), member.state().clone()))
+        .collect()
+}
+
 fn note_of<M: Mode>(
     member: &Member<M>,
     output: &Output,
@@ -197,6 +232,11 @@ fn note_of<M: Mode>(
 ) -> Option<Note<M::State>> {
     match output {
         Output::Readable(number) => Some(Note::Read(*number, member.state().clone())),
+        Output::Restored => Some(Note::Reported(None, member.state().clone())),
+        Output::Applied => {
+            let commands = member.applied_commands().map(|it| it.1.clone()).collect();
+            Some(Note::Reported(Some(commands), member.state().clone()))
+        }
         Output::Send { bytes, .. } => {
             Head::decode(&mut &**bytes).ok()?.fragment.map(|_| Note::Fragment)
         }
@@ -277,7 +317,15 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
         }
     }
 
-    /// Steps a member, and performs its outputs.
+    /// Gives a member a proposal. Its outcome will be among the [notes](Self::notes).
+    pub fn propose(&mut self, at: usize, command: &CommandOf<M>) -> Result<u64, Refusal> {
+        let host = self.hosts.get_mut(at).ok_or(Refusal::Unavailable)?;
+        let member = host.member.as_mut().ok_or(Refusal::Unavailable)?;
+        (self.select_release)(host.release);
+        member.take_proposal(host.clock.show(self.now), command)
+    }
+
+    /// Steps a member, and performs its outputs. Every other host only borrows them.
     pub fn step(&mut self, at: usize, input: Input<'_>) -> Result<(), Refused> {
         let host = self.hosts.get_mut(at).ok_or(Refused::Stopped)?;
         let member = host.member.as_mut().ok_or(Refused::Stopped)?;
@@ -288,7 +336,11 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
             .set(Work { frames: matches!(input, Input::Frame { .. }).into(), ..Work::default() });
         (self.select_release)(host.release);
         let mut keep = |output| outputs.push(Made { output, work: host.meter.get() });
-        member.step(now, input, &mut Each(&mut keep))?;
+        if at.is_multiple_of(2) {
+            member.step(now, input, &mut Each(&mut keep))?;
+        } else {
+            member.step(now, input, &mut Borrowing(&mut keep))?;
+        }
         let work = host.meter.take();
         host.most_checks = host.most_checks.max(work.checks);
         host.signatures = host.signatures.saturating_add(work.signatures);
@@ -297,7 +349,7 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
         if let Some(notes) = &mut self.notes {
             let is_due = member.deadline().is_some_and(|it| it <= now.mono);
             let step = if input == Input::Tick { Note::Ticked { is_due } } else { Note::Stepped };
-            let others = outputs.iter().filter_map(|it| note_of(member, &it.output, was_running));
+            let others = outputs.iter().flat_map(|it| notes_of(member, &it.output, was_running));
             notes.extend([step].into_iter().chain(others).map(|it| (at, it)));
         }
         if let Some(liar) = &mut host.liar {
@@ -347,7 +399,7 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
                 Output::Event(Event::Unheeded { why, .. }) if !host.unheeded.contains(&why) => {
                     host.unheeded.push(why);
                 }
-                Output::Event(_) => {}
+                Output::Event(_) | Output::Outcomes | Output::Applied => {}
                 other => host.told.push(other),
             }
         }

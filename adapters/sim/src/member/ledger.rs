@@ -98,6 +98,16 @@ pub(super) enum Command {
     Nibble,
 }
 
+impl Command {
+    /// The number that it appends to the list.
+    pub(super) const fn listed_number(&self) -> Option<u64> {
+        match *self {
+            Self::List(it, _) | Self::ListNovel(Novel(it)) | Self::ListRisky(it) => Some(it),
+            _ => None,
+        }
+    }
+}
+
 quorate::impl_codec!(enum Command {
     0 => List(number, padding), 1 => Count(number), 2 => Merge(part), 3 => Write(number, text),
     4 => Acquire { holder, millis }, 5 => Expire, 6 => Resize(bytes), 7 => Recite(bytes), 8 => Shrink,

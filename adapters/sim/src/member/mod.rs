@@ -13,6 +13,8 @@
 //! | M9 | after the faults, changes end, commands are answered, the state fits again, members reach one state, and one with erased files stops |
 //! | M10 | no two clients hold the lease at once, each counting from when it sent its request |
 //! | M11 | the group's version does not rise while a founder has the first release |
+//! | M12 | each proposal and each transfer gets one outcome, and the proposals of a host end and take effect in their order |
+//! | M13 | a member reports each command that it applies, once and in its order, or that its state is restored |
 //!
 //! M9 is *healing*: each goal has a bound that follows from the timeouts, the round trips, the bytes and the bandwidth. The others are
 //! *safety*. With liars, M1 to M3 and M10 are about critical commands and the commands before them, and M4 and M5 are not promised.

@@ -1,11 +1,11 @@
-//! The oracle of safety. It compares what clients were told with the states of correct members: the guarantees M1 to M5, and M10.
+//! The oracle of safety. It compares what clients were told with the states of correct members: the guarantees M1 to M5, M10, M12 and M13.
 
-use super::ledger::{Command, Ledger, Listed, Novel, Response};
+use super::ledger::{Command, Head, Ledger, Listed, Novel, Response};
 use quorate::__private::sandbox::{CLIENTS, Exception, Finding, Note};
 use quorate::StateMachine;
 use quorate::id::NodeId;
 use quorate::lease::holder;
-use quorate::member::client::{Outcome, Request};
+use quorate::member::client::{Outcome, Refusal, Request};
 use quorate::time::{Instant, Span};
 use std::collections::BTreeMap;
 
@@ -49,6 +49,13 @@ pub(super) struct Oracle {
     reads: BTreeMap<u64, u64>,
     /// The nodes whose unmerged changes may be lost with them.
     gone: Vec<NodeId>,
+    liars: Vec<NodeId>,
+    /// The command of each proposal under way, by its node and its number there.
+    proposals: BTreeMap<(NodeId, u64), u64>,
+    /// The place of each node's last proposal that is done.
+    last_done: BTreeMap<NodeId, u64>,
+    /// The list of each node, as its host knows it from the member's reports.
+    reported: BTreeMap<NodeId, Head>,
 }
 
 impl Oracle {
@@ -59,7 +66,18 @@ impl Oracle {
 
     pub(super) fn note(&mut self, now: Instant, node: NodeId, note: &Note<Ledger>) -> Verdict {
         match note {
-            Note::Lies => self.has_liars = true,
+            Note::Lies => {
+                self.has_liars = true;
+                self.liars.push(node);
+            }
+            Note::Started(_) => _ = self.reported.remove(&node),
+            Note::Reported(commands, state) if !self.liars.contains(&node) => {
+                return self.follow_report(node, commands.as_deref(), state);
+            }
+            Note::Proposed(result, command) => self.proposed(now, node, *result, command),
+            Note::Concluded(number, outcome, state) => {
+                return self.concluded(node, *number, *outcome, state);
+            }
             Note::Erased | Note::Lost | Note::Dismissed => self.gone.push(node),
             Note::Asked(user, request) => self.pending[*user] = self.asked(now, request),
             Note::Ended(user, outcome) => return self.ended(now, *user, node, *outcome),
@@ -113,15 +131,7 @@ impl Oracle {
         outcome: Outcome<Response>,
     ) -> Verdict {
         match (self.pending[user].take(), outcome) {
-            (Some(Pending::Numbered(number)), _) => {
-                let sent = self.sent.get_mut(&number).expect("it was sent");
-                sent.outcome = Some(outcome);
-                sent.by = by;
-                if let (Outcome::Done(Response::Number(place)), false) = (outcome, sent.is_counter)
-                {
-                    self.shown = self.shown.max(place.saturating_add(1));
-                }
-            }
+            (Some(Pending::Numbered(number)), _) => self.end(number, by, outcome),
             (Some(Pending::Lease(until)), Outcome::Done(Response::Number(1))) if until > now => {
                 self.holds_until[user] = until;
                 for (other, theirs) in self.holds_until.iter().enumerate() {
@@ -136,6 +146,71 @@ impl Oracle {
             _ => {}
         }
         Ok(())
+    }
+
+    fn end(&mut self, number: u64, by: NodeId, outcome: Outcome<Response>) {
+        let sent = self.sent.get_mut(&number).expect("it was sent");
+        sent.outcome = Some(outcome);
+        sent.by = by;
+        if let (Outcome::Done(Response::Number(place)), false) = (outcome, sent.is_counter) {
+            self.shown = self.shown.max(place.saturating_add(1));
+        }
+    }
+
+    fn proposed(
+        &mut self,
+        now: Instant,
+        node: NodeId,
+        result: Result<u64, Refusal>,
+        command: &Command,
+    ) {
+        let Some(Pending::Numbered(sent)) = self.asked(now, &Request::Normal(command.clone()))
+        else {
+            // The number may be that of a proposal from before a restart.
+            self.proposals.remove(&(node, result.unwrap_or(0)));
+            return;
+        };
+        match result {
+            Ok(number) => _ = self.proposals.insert((node, number), sent),
+            Err(refusal) => self.end(sent, node, Outcome::Refused(refusal)),
+        }
+    }
+
+    fn concluded(
+        &mut self,
+        node: NodeId,
+        number: u64,
+        outcome: Outcome<Response>,
+        state: &Ledger,
+    ) -> Verdict {
+        let Some(sent) = self.proposals.remove(&(node, number)) else { return Ok(()) };
+        self.end(sent, node, outcome);
+        let Outcome::Done(Response::Number(place)) = outcome else { return Ok(()) };
+        let former = self.last_done.insert(node, place);
+        ensure(former < Some(place), "M12", || {
+            format!("node {node} has a proposal at {place}, and an earlier one at {former:?}")
+        })?;
+        ensure(place < state.head.length, "M12", || {
+            format!("node {node} says that {sent} is done, and its state lacks it")
+        })
+    }
+
+    /// Checks that the reported commands lead from the last reported list to the present one. `None` stands for a restored state.
+    fn follow_report(
+        &mut self,
+        node: NodeId,
+        commands: Option<&[Command]>,
+        state: &Ledger,
+    ) -> Verdict {
+        let former = self.reported.insert(node, state.head);
+        let Some(commands) = commands else { return Ok(()) };
+        let numbers = commands.iter().rev().filter_map(Command::listed_number);
+        let new = state.backwards().take_while(|it| Some(it.head) != former);
+        let reaches_former = former
+            .is_some_and(|it| it.length + numbers.clone().count() as u64 == state.head.length);
+        ensure(reaches_former && new.map(|it| it.number).eq(numbers), "M13", || {
+            format!("node {node} reports {commands:?} between {former:?} and {:?}", state.head)
+        })
     }
 
     pub(super) fn applied(&mut self, node: NodeId, state: &Ledger) -> Verdict {

@@ -20,7 +20,7 @@ fn a_few_seeds_keep_the_guarantees_and_reach_what_matters() {
         assert_eq!(report.violation, None, "seed {seed}");
         marks.add(&report.marks);
     }
-    let needed = "view changes,evidence,states fetched,fragments,images,generations,twins,misled,reads,without a quorum,two outputs,that left";
+    let needed = "view changes,evidence,states fetched,fragments,images,generations,twins,misled,reads,without a quorum,two outputs,that left,proposals done,applied commands,transfers of";
     needed.split(',').for_each(|it| assert!(marks.lines().contains(it), "{it}"));
     assert_eq!(run(3, None, false).hash, run(3, None, true).hash);
 }
@@ -108,6 +108,39 @@ fn a_read_behind_an_answer_or_another_read_is_noticed() {
         assert_eq!(violated(&notes, &[]), Some("M4"));
         notes.swap(2, 3);
         assert_eq!(violated(&notes, &[]), None);
+    }
+}
+
+#[test]
+fn proposals_that_end_twice_early_or_out_of_their_order_are_noticed() {
+    let both = ledger(&[(1, false), (2, false)], 0);
+    let done = |number, place| {
+        Note::Concluded(number, Outcome::Done(Response::Number(place)), both.clone())
+    };
+    let early = Note::Concluded(1, Outcome::Done(Response::Number(0)), Ledger::new(0));
+    for (ends, name) in [
+        (vec![done(1, 0), done(2, 1)], None),
+        (vec![done(1, 0), done(1, 0)], Some("M12")),
+        (vec![done(2, 1)], Some("M12")),
+        (vec![done(1, 1), done(2, 0)], Some("M12")),
+        (vec![early], Some("M12")),
+    ] {
+        let proposals = [1, 2].map(|it| Note::Proposed(Ok(it), Command::List(it, Padding(0))));
+        assert_eq!(violated(&[&proposals[..], &ends].concat(), &[]), name, "{ends:?}");
+    }
+}
+
+#[test]
+fn a_report_that_skips_repeats_or_swaps_commands_is_noticed() {
+    for (numbers, name) in [
+        (&[1, 2][..], None),
+        (&[2], Some("M13")),
+        (&[1, 1, 2], Some("M13")),
+        (&[2, 1], Some("M13")),
+    ] {
+        let commands = numbers.iter().map(|it| Command::List(*it, Padding(0))).collect();
+        let report = Note::Reported(Some(commands), ledger(&[(1, false), (2, false)], 0));
+        assert_eq!(violated(&[Note::Reported(None, Ledger::new(0)), report], &[]), name);
     }
 }
 

@@ -85,6 +85,9 @@ impl Setting {
 }
 
 impl Clock {
+    /// The most parts per million by which two monotonic clocks drift apart.
+    pub const MOST_DRIFT: u32 = 200;
+
     /// Clocks that show the true time.
     pub const TRUE: Self = Self {
         booted: Instant::ORIGIN,

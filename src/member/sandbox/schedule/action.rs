@@ -17,6 +17,10 @@ pub enum Action {
     Burst,
     /// A member begins a linearizable read.
     Read,
+    /// A host proposes commands to its own member.
+    Propose,
+    /// The leader's host hands leadership over.
+    Transfer,
     /// A client starts anew.
     RenewClient,
     /// Up to two election timeouts pass.
@@ -70,15 +74,17 @@ pub enum Action {
 }
 
 /// Each action with the number of bytes that choose it.
-const SHARES: [(Action, u8); 31] = [
-    (Action::Normal, 46),
+const SHARES: [(Action, u8); 33] = [
+    (Action::Normal, 34),
+    (Action::Propose, 14),
+    (Action::Transfer, 2),
     (Action::Critical, 26),
-    (Action::Anyway, 26),
+    (Action::Anyway, 24),
     (Action::Acquire, 12),
     (Action::Burst, 4),
     (Action::Read, 16),
     (Action::RenewClient, 8),
-    (Action::Wait, 28),
+    (Action::Wait, 26),
     (Action::WaitLong, 4),
     (Action::Quiet, 1),
     (Action::StartAll, 12),

@@ -171,6 +171,8 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         if self.gone.contains(&node) {
             return Ok(());
         }
+        // The notes about the former process come first.
+        self.observe()?;
         let result = self.group.start(at);
         self.note(node, &Note::Started(result))
     }

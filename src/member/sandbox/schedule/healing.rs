@@ -39,6 +39,7 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
             self.require_answer(what, Request::Critical, false)?;
         }
         self.require_answer("no normal command is answered", Request::Normal, false)?;
+        self.require_proposals()?;
         self.require_catching_up()?;
         self.require_all_commands()?;
         if self.has(Family::Limits) {

@@ -10,6 +10,7 @@ mod healing;
 #[cfg(feature = "__simulator")]
 mod liars;
 mod operator;
+mod proposals;
 mod watch;
 
 pub use action::Action;
@@ -114,6 +115,10 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
         if may_act && rng.below(2) == 0 {
             config = config.with_explicit_founding();
         }
+        if !Self::is_hybrid() && rng.below(3) == 0 {
+            config = config.with_read_lease(Clock::MOST_DRIFT);
+        }
+        config.reports_applied = !IS_INLINE && rng.below(2) == 0;
         let mut group =
             Sandbox::new(&config, state, rng.draw()).map_err(|it| ("M6", it.to_string()))?;
         group.notes = Some(Vec::new());
@@ -219,6 +224,8 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
                 self.note(self.group.node_at(at), &Note::Reading(number))?;
                 let _ = self.group.step(at, Input::Read(number));
             }
+            Action::Propose => self.propose(at, choice)?,
+            Action::Transfer => self.transfer(at)?,
             Action::RenewClient => self.renew(user),
             Action::Wait => self.pass(self.millis(number))?,
             Action::WaitLong => self.pass(self.millis(number).times(16))?,
@@ -264,11 +271,9 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
         let Some(notes) = self.group.notes.as_mut().filter(|it| !it.is_empty()) else {
             return Ok(());
         };
-        for (at, note) in core::mem::take(notes) {
-            self.note(self.group.node_at(at), &note)?;
-            self.inspect(at)?;
-        }
-        Ok(())
+        let notes = core::mem::take(notes);
+        notes.iter().try_for_each(|(at, note)| self.note(self.group.node_at(*at), note))?;
+        notes.iter().try_for_each(|(at, _)| self.inspect(*at))
     }
 
     fn take_outcomes(&mut self) -> Result<(), Finding> {

@@ -3,12 +3,13 @@
 use super::super::Setting;
 use crate::event::Event;
 use crate::id::NodeId;
-use crate::member::client::{Outcome, Request};
+use crate::member::client::{Outcome, Refusal, Request};
 use crate::member::{Output, RecoverError, State, Status};
 use crate::state_machine::Position;
 use crate::time::Instant;
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::{format, string::String};
+use alloc::{format, string::String, vec::Vec};
+use core::ops::Range;
 
 /// After so many ticks in a row, a deadline must lie ahead.
 const TICKS: u32 = 16;
@@ -46,6 +47,14 @@ pub enum Note<S: State> {
     Asked(usize, Request<S::Command>),
     /// Its end. The node is the last that has answered.
     Ended(usize, Outcome<S::Response>),
+    /// The node's host has proposed a command.
+    Proposed(Result<u64, Refusal>, S::Command),
+    /// The proposal with this number has ended. The member had this state then.
+    Concluded(u64, Outcome<S::Response>, S),
+    /// The member has reported these commands as applied, or its state as restored, and had this state then.
+    Reported(Option<Vec<S::Command>>, S),
+    /// The member has begun to hand leadership over.
+    Transferring,
     Reading(u64),
     Read(u64, S),
     /// The group has not done this in time, although the faults have ended.
@@ -100,9 +109,19 @@ pub struct Watch {
     ticks: BTreeMap<NodeId, u32>,
     /// Whether a correct member has reported that a link is too slow for the load.
     pub(super) is_too_slow: bool,
+    /// The numbers of each member's proposals that have no outcome yet, and the members whose transfers have none.
+    proposals: BTreeMap<NodeId, Range<u64>>,
+    transfers: BTreeSet<NodeId>,
+    pub(super) proposals_done: u64,
 }
 
 impl Watch {
+    /// Whether all proposals and transfers of correct members have ended.
+    pub(super) fn awaits_nothing(&self) -> bool {
+        let proposers = self.proposals.iter().filter(|it| !it.1.is_empty()).map(|it| it.0);
+        proposers.chain(&self.transfers).all(|it| self.faulty.contains(it))
+    }
+
     /// Checks a correct member's version. Only a founder is certain to have been asked for its own.
     pub(super) fn check_version(
         &self,
@@ -128,6 +147,10 @@ impl Watch {
     /// The guarantee that it violates.
     pub fn note<S: State>(&mut self, node: NodeId, seen: &Note<S>) -> Result<(), Finding> {
         let fail = |name, what: &str| Err((name, format!("node {node} {what}")));
+        if matches!(seen, Note::Started(_)) {
+            self.proposals.remove(&node);
+            self.transfers.remove(&node);
+        }
         match seen {
             Note::Lies | Note::Erased | Note::Lost => _ = self.faulty.insert(node),
             Note::Release(1) => _ = self.outdated.insert(node),
@@ -149,6 +172,25 @@ impl Watch {
                 if !self.faulty.contains(by) =>
             {
                 return fail("M7", &format!("accuses the correct node {by}"));
+            }
+            Note::Proposed(Ok(number), _) => {
+                let open = self.proposals.entry(node).or_insert(1..1);
+                if core::mem::replace(&mut open.end, number.saturating_add(1)) != *number {
+                    return fail("M12", &format!("gives a proposal the number {number}"));
+                }
+            }
+            Note::Concluded(number, outcome, _) => {
+                if self.proposals.get_mut(&node).and_then(Iterator::next) != Some(*number) {
+                    return fail("M12", &format!("ends proposal {number} out of its turn"));
+                }
+                let is_done = matches!(outcome, Outcome::Done(_));
+                self.proposals_done = self.proposals_done.saturating_add(is_done.into());
+            }
+            Note::Transferring if !self.transfers.insert(node) => {
+                return fail("M12", "begins a second transfer");
+            }
+            Note::Output(Output::Transferred(_)) if !self.transfers.remove(&node) => {
+                return fail("M12", "ends a transfer that is not under way");
             }
             Note::Ticked { is_due } => {
                 let count = self.ticks.entry(node).or_default();
