@@ -15,6 +15,7 @@ compile_error!(
      which dependency needs `default-features = false`"
 );
 
+mod blocks;
 mod list;
 mod map;
 #[cfg(all(feature = "alloc", target_has_atomic = "ptr"))]
@@ -25,6 +26,7 @@ mod scratch;
 mod shared;
 mod tree;
 
+pub(crate) use blocks::{Blocks, SharedBytes};
 pub use list::List;
 pub use map::Map;
 #[cfg(all(feature = "alloc", target_has_atomic = "ptr"))]
@@ -32,7 +34,7 @@ pub(crate) use pages::Pages;
 pub(crate) use request_queue::RequestQueue;
 pub use ring::Ring;
 pub(crate) use scratch::Scratch;
-pub(crate) use shared::{Shared, SharedBytes};
+pub(crate) use shared::Shared;
 #[cfg(not(all(feature = "alloc", target_has_atomic = "ptr")))]
 pub(crate) use tree::Tree as Pages;
 pub use tree::Tree;

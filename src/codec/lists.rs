@@ -6,7 +6,10 @@ use crate::bounded::List;
 const LONG: u8 = u8::MAX;
 
 #[inline]
-fn encode_list<T: Codec, S: Sink + ?Sized>(items: &[T], sink: &mut S) -> Result<(), NoRoom> {
+pub(crate) fn encode_list<T: Codec, S: Sink + ?Sized>(
+    items: &[T],
+    sink: &mut S,
+) -> Result<(), NoRoom> {
     match u8::try_from(items.len()) {
         Ok(short) if short < LONG => short.encode(sink)?,
         _ => (LONG, u32::try_from(items.len()).map_err(|_| NoRoom)?).encode(sink)?,
@@ -15,7 +18,7 @@ fn encode_list<T: Codec, S: Sink + ?Sized>(items: &[T], sink: &mut S) -> Result<
 }
 
 #[inline]
-fn decode_length(bytes: &mut &[u8]) -> Result<usize, Malformed> {
+pub(crate) fn decode_length(bytes: &mut &[u8]) -> Result<usize, Malformed> {
     match u8::decode(bytes)? {
         LONG => Some(u32::decode(bytes)? as usize).filter(|it| *it >= LONG.into()).ok_or(Malformed),
         short => Ok(short.into()),

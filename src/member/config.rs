@@ -234,11 +234,13 @@ impl Config {
 
     /// The most bytes of a command's encoding: 320 fewer than a frame has, and at most [`COMMAND`] unless the group is [for streams](Self::for_streams). A critical one has at most 8 KiB.
     #[must_use]
+    #[inline]
     pub fn longest_command(&self) -> usize {
         let most = if self.has_long_commands { LONG_COMMAND } else { COMMAND };
         (self.limits().batch_bytes as usize).saturating_sub(AROUND_COMMAND).min(most)
     }
 
+    #[cfg_attr(feature = "alloc", inline)]
     pub(super) fn limits(&self) -> Limits {
         let room = self.frame.saturating_sub(AROUND_ENTRIES);
         let batch_bytes = self.limits.batch_bytes.min(room.try_into().unwrap_or(u32::MAX));

@@ -18,11 +18,11 @@ use super::Stop;
 use super::config::FIRST_RULES;
 use super::effects::Effects;
 use super::requests::Unfit;
-use crate::bounded::{List, SharedBytes};
-use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, decode_all, digest};
+use crate::bounded::{Blocks, List, SharedBytes};
+use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, decode_all, decode_length, digest};
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Index, Members};
-use crate::limits::{DOCUMENT, LONG_COMMAND};
+use crate::limits::{DOCUMENT, IS_INLINE, LONG_COMMAND};
 use crate::rules::RulesNumber;
 use crate::rules::agreement::{Edition, Numbers};
 use crate::state_machine::{Position, StateMachine};
@@ -60,6 +60,28 @@ impl Command {
     /// Takes the place of bytes that are no command. It uses the client's number, and has no effect in any release.
     pub(super) const NOTHING: Self =
         Self::Piece { of: 0, offset: u32::MAX, is_last: false, bytes: List::new() };
+
+    /// As [`Codec::decode`], for one of many commands in the same bytes.
+    #[inline]
+    pub(super) fn decode_in(bytes: &mut &[u8], blocks: &mut Blocks) -> Result<Self, Malformed> {
+        match bytes.split_first() {
+            Some((0, rest)) if !IS_INLINE => {
+                *bytes = rest;
+                decode_shared(bytes, blocks).map(Self::Whole)
+            }
+            _ => Self::decode(bytes),
+        }
+    }
+}
+
+/// Decodes one of many client's commands in the same bytes.
+#[inline]
+pub(super) fn decode_shared(
+    bytes: &mut &[u8],
+    blocks: &mut Blocks,
+) -> Result<SharedCommand, Malformed> {
+    let length = decode_length(bytes)?;
+    blocks.take(bytes, length).ok_or(Malformed)
 }
 
 crate::impl_codec!(enum Command {
@@ -133,6 +155,7 @@ impl<S: State> Encoded<S> {
     }
 
     /// Reads a command of the log. `is_checked` says that from rules 8 on a correct member has admitted these bytes.
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn read(&mut self, bytes: &[u8], is_checked: bool) -> Option<S::Command> {
         let command = Self::decode(bytes);
         if !(is_checked && self.skips_nothing()) {
@@ -143,7 +166,16 @@ impl<S: State> Encoded<S> {
     }
 
     /// The user's command that takes effect with this entry.
+    #[inline]
     fn complete(&mut self, at: Position, command: &Command) -> Option<S::Command> {
+        match command {
+            Command::Whole(bytes) if !IS_INLINE => self.read(bytes, !at.is_certified()),
+            _ => self.complete_any(at, command),
+        }
+    }
+
+    #[inline(never)]
+    fn complete_any(&mut self, at: Position, command: &Command) -> Option<S::Command> {
         match *command {
             Command::Whole(ref bytes) => self.read(bytes, !at.is_certified()),
             Command::Due => self.due_command().filter(|it| it.0 <= at.stamp).map(|it| it.1),

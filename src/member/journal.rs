@@ -186,7 +186,8 @@ impl Context<'_> {
             durable: durable.unwrap_or(0),
             checksum: sum.value,
         };
-        self.journal.sealed = self.record(Kind::Seal, encoding!(seal.words()));
+        self.record_seal(seal);
+        self.journal.sealed = seal.number;
         self.journal.sealed_length = self.journal.length;
         self.flush();
     }
@@ -252,9 +253,20 @@ impl Context<'_> {
             let checksum = self.journal.sum.value;
             let seal = Seal { salt, number: Seal::SWITCH, durable: 0, checksum };
             self.journal.sum.switch();
-            self.record(Kind::Seal, encoding!(seal.words()));
+            self.record_seal(seal);
         }
         number
+    }
+
+    #[inline]
+    fn record_seal(&mut self, seal: Seal) {
+        let words = seal.words().map(u64::to_le_bytes);
+        let mut record = [0; 45];
+        let (head, content) = record.split_at_mut(5);
+        head.copy_from_slice(&head_of(Kind::Seal, size_of_val(&words)));
+        content.copy_from_slice(words.as_flattened());
+        // This sink takes any number of bytes.
+        let _ = self.put(&record);
     }
 
     /// Lets the records so far count, although the member is about to stop. No later record does.

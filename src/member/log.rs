@@ -5,7 +5,7 @@ use super::encoded::{Command, Encoded};
 use super::mode::{Context, Own};
 use super::records::{Kind, Records};
 use super::{ConfigError, State};
-use crate::bounded::List;
+use crate::bounded::{Blocks, List};
 use crate::codec::{Codec, Malformed, NoRoom};
 use crate::hlc;
 use crate::id::{Index, Members, Slot};
@@ -138,8 +138,10 @@ pub(super) fn decode_entries(bytes: &[u8]) -> Result<Entries, Malformed> {
 }
 
 fn read_entries(mut bytes: &[u8], entries: &mut Entries) -> Result<(), Malformed> {
+    let mut blocks = Blocks::default();
     while !bytes.is_empty() {
-        entries.push(Entry::decode(&mut bytes)?).map_err(|_| Malformed)?;
+        let entry = Entry::decode_with(&mut bytes, |it| Command::decode_in(it, &mut blocks))?;
+        entries.push(entry).map_err(|_| Malformed)?;
     }
     Ok(())
 }

@@ -94,6 +94,7 @@ impl<C> Entry<C> {
 }
 
 impl<C: Codec> Codec for Entry<C> {
+    #[cfg_attr(feature = "alloc", inline)]
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         self.stamp.encode(sink)?;
         match &self.body {
@@ -121,6 +122,17 @@ impl<C: Codec> Codec for Entry<C> {
     }
 
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        Self::decode_with(bytes, C::decode)
+    }
+}
+
+impl<C: Codec> Entry<C> {
+    /// Decodes an entry, and a client's command in it with this function.
+    #[inline(always)]
+    pub(crate) fn decode_with(
+        bytes: &mut &[u8],
+        command: impl FnOnce(&mut &[u8]) -> Result<C, Malformed>,
+    ) -> Result<Self, Malformed> {
         let stamp = Stamp::decode(bytes)?;
         let body = match u8::decode(bytes)? {
             0 => Body::Barrier,
@@ -129,7 +141,7 @@ impl<C: Codec> Codec for Entry<C> {
             3 => Body::Request(Request::Command {
                 client: ClientId::decode(bytes)?,
                 sequence: u64::decode(bytes)?,
-                command: C::decode(bytes)?,
+                command: command(bytes)?,
             }),
             4 => Body::Due(C::decode(bytes)?),
             5 => Body::Roster(roster::Command::decode(bytes)?),

@@ -11,13 +11,13 @@
 
 mod leader;
 mod proposer;
+mod queue;
 
 pub(super) use leader::hear;
 
 use super::buffers::{Spare, bytes_in};
 use super::client::Refusal;
 use super::early::Order;
-use super::encoded::SharedCommand;
 use super::growth::Room;
 use super::mode::{CommandOf, Context, Own};
 use super::requests::Unfit;
@@ -138,14 +138,18 @@ impl<M: Mode> Member<M> {
         let longest = self.own.config.longest_command();
         let mut bytes = bytes_in(&mut self.buffers.frame, longest, encoding!(command))
             .ok_or(Refusal::TooLong)?;
-        let shared = SharedCommand::copy_of(&bytes);
+        let result = self.take_encoded(now, &bytes);
         self.buffers.frame.keep(&mut bytes);
-        let bytes = shared.ok_or(Refusal::TooLong)?;
+        result
+    }
+
+    #[inline]
+    fn take_encoded(&mut self, now: Now, bytes: &[u8]) -> Result<u64, Refusal> {
         // Bytes that the members cannot read would stop all of them.
-        self.mode.replica().state().admit(&bytes).map_err(Unfit::refusal)?;
+        self.mode.replica().state().admit(bytes).map_err(Unfit::refusal)?;
         let now = Now { mono: now.mono.max(self.now), ..now };
         if self.mode.replica().is_too_large() {
-            self.check_growth(now, &bytes)?;
+            self.check_growth(now, bytes)?;
         }
         let proposers = &mut self.proposals.0;
         if proposers.is_empty() {

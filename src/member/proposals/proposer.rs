@@ -1,36 +1,17 @@
 //! The proposals of this member, from its host to their outcomes.
 
+use super::queue::Queue;
 use super::{Lack, Message, Offer, leader};
-use crate::bounded::Ring;
-use crate::codec::Count;
+use crate::bounded::Blocks;
 use crate::id::{ClientId, EntryId, Index, Slot, Term};
-use crate::limits::PROPOSALS;
 use crate::member::client::{Outcome, Refusal};
-use crate::member::encoded::{Encoded, SharedCommand};
+use crate::member::encoded::{Encoded, decode_shared};
 use crate::member::mode::{Context, Own, ResponseOf};
 use crate::member::{Mode, Output, State, Status};
 use crate::pace::{Retry, Window};
 use crate::replica::{self, Body, Replica, Request};
 use crate::rng::Rng;
 use crate::time::{Instant, Span};
-
-/// The most bytes of all proposals.
-const BYTES: u64 = 64 << 20;
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-struct Proposal {
-    command: SharedCommand,
-    since: Instant,
-    /// The bytes of all earlier proposals.
-    offset: u64,
-}
-
-impl Proposal {
-    #[inline]
-    fn is_overdue(&self, cx: &Context<'_>) -> bool {
-        cx.now.mono.since(self.since) >= patience(cx.own)
-    }
-}
 
 /// Who gets the proposals.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -49,10 +30,7 @@ enum Session {
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Proposer {
-    proposals: Ring<Proposal, PROPOSALS>,
-    /// The number of the first of them, and the bytes of all that have ever come.
-    oldest: u64,
-    bytes: u64,
+    queue: Queue,
     session: Session,
     /// The last entry that was applied when the proposer last looked.
     applied: EntryId,
@@ -84,9 +62,7 @@ impl Proposer {
     pub(super) fn new(own: &Own) -> Self {
         let timeout = own.config.timeout;
         Self {
-            proposals: Ring::new(),
-            oldest: 1,
-            bytes: 0,
+            queue: Queue::new(),
             session: Session::None,
             applied: EntryId::ZERO,
             rng: Rng::new(own.run.number.rotate_left(32)),
@@ -101,27 +77,17 @@ impl Proposer {
         }
     }
 
-    /// The number of the next proposal.
-    const fn end(&self) -> u64 {
-        self.oldest.saturating_add(self.proposals.len() as u64)
-    }
-
-    fn get(&self, number: u64) -> Option<&Proposal> {
-        self.proposals.get(number.checked_sub(self.oldest)?.try_into().ok()?)
-    }
-
-    /// The bytes of the proposals from one number up to another.
-    fn bytes_between(&self, first: u64, end: u64) -> u64 {
-        let offset = |number| self.get(number).map_or(self.bytes, |it| it.offset);
-        offset(end).saturating_sub(offset(first))
+    #[inline]
+    fn is_overdue(&self, cx: &Context<'_>) -> bool {
+        self.queue.waits_since().is_some_and(|it| cx.now.mono.since(it) >= patience(cx.own))
     }
 
     pub(super) fn deadline(&self, own: &Own) -> Option<Instant> {
-        let oldest = self.proposals.get(0)?;
+        let since = self.queue.waits_since()?;
         if self.is_due {
-            return Some(oldest.since);
+            return Some(since);
         }
-        let gives_up_at = oldest.since.after(patience(own));
+        let gives_up_at = since.after(patience(own));
         Some(self.route.map_or(gives_up_at, |_| gives_up_at.min(self.late_at)))
     }
 
@@ -129,20 +95,10 @@ impl Proposer {
     pub(super) fn take(
         &mut self,
         now: Instant,
-        command: SharedCommand,
+        command: &[u8],
         mode: &mut impl Mode,
     ) -> Result<u64, Refusal> {
-        let number = self.end();
-        let offset = self.bytes;
-        let bytes = offset.saturating_add(Count::of(&command) as u64);
-        let first = self.proposals.get(0).map_or(offset, |it| it.offset);
-        if bytes.saturating_sub(first) > BYTES {
-            return Err(Refusal::Unavailable);
-        }
-        self.proposals
-            .push(Proposal { command, since: now, offset })
-            .map_err(|_| Refusal::Unavailable)?;
-        self.bytes = bytes;
+        let number = self.queue.push(now, command).ok_or(Refusal::Unavailable)?;
         self.is_due = true;
         if self.session == Session::None {
             self.renew_session(mode);
@@ -168,13 +124,13 @@ impl Proposer {
             Session::Unopened(session, at) => (session, Some(at)),
             Session::Open(session) => (session, None),
         };
-        Some(Offer { session, unopened_at, oldest: self.oldest, first: self.next })
+        Some(Offer { session, unopened_at, oldest: self.queue.oldest(), first: self.next })
     }
 
     #[inline]
     pub(super) fn send(&mut self, mode: &mut impl Mode, cx: &mut Context<'_>) {
         self.is_due = false;
-        if self.proposals.is_empty() {
+        if self.queue.is_empty() {
             return;
         }
         let raft = mode.replica().raft();
@@ -184,7 +140,7 @@ impl Proposer {
         let route = leader.map(|leader| Route { term: raft.term(), leader });
         if route != self.route {
             self.route = route;
-            self.next = self.oldest;
+            self.next = self.queue.oldest();
             self.has_asked = false;
             self.retry.end_back_off();
             self.window = Window::NEW;
@@ -213,17 +169,19 @@ impl Proposer {
     /// The replica may have refused some. The queue shows which.
     const fn rewind_if(&mut self, is_late: bool) {
         if is_late {
-            self.next = self.oldest;
+            self.next = self.queue.oldest();
         }
     }
 
     /// Gives the proposals to this member, which leads.
     fn hand_over(&mut self, mode: &mut impl Mode, cx: &mut Context<'_>) {
-        let Some(offer) = self.offer().filter(|it| it.first < self.end()) else { return };
+        let Some(offer) = self.offer().filter(|it| it.first < self.queue.end()) else { return };
         let Some(expected) = leader::next_expected(mode, offer, cx) else { return };
         self.next = expected;
-        while let Some(it) = self.get(self.next)
-            && leader::take(mode, (offer, self.next), Some(it.command.clone()), cx)
+        let mut bytes = self.queue.bytes(self.next, self.queue.end());
+        let mut blocks = Blocks::default();
+        while let Ok(command) = decode_shared(&mut bytes, &mut blocks)
+            && leader::take(mode, (offer, self.next), Some(command), cx)
         {
             self.last_offered = self.last_offered.max(self.next);
             self.next = self.next.saturating_add(1);
@@ -240,16 +198,18 @@ impl Proposer {
             self.has_asked = true;
             mode.send_for_proposals(leader, encoding!(Message::Offer(offer)), cx);
         }
-        let most = u64::from(self.window.piece().min(cx.own.config.limits().batch_bytes));
-        while let Some(offer) = self.offer().filter(|it| it.first < self.end())
-            && self.bytes_between(self.oldest, self.next) < self.window.bytes().into()
+        let most = self.window.piece().min(cx.own.config.limits().batch_bytes) as usize;
+        while let Some(offer) = self.offer().filter(|it| it.first < self.queue.end())
+            && self.queue.bytes(self.queue.oldest(), self.next).len() < self.window.bytes() as usize
         {
-            let fits = |end: &u64| self.bytes_between(offer.first, end.saturating_add(1)) <= most;
-            let last = (offer.first..self.end()).take_while(fits).last().unwrap_or(offer.first);
-            let commands = || (offer.first..=last).filter_map(|it| self.get(it));
+            let fits =
+                |last: &u64| self.queue.bytes(offer.first, last.saturating_add(1)).len() <= most;
+            let last =
+                (offer.first..self.queue.end()).take_while(fits).last().unwrap_or(offer.first);
+            let commands = self.queue.bytes(offer.first, last.saturating_add(1));
             mode.send_for_proposals(
                 leader,
-                encoding!(Message::Offer(offer); |sink| commands().try_for_each(|it| it.command.encode(sink))),
+                encoding!(Message::Offer(offer); |sink| sink.put(commands)),
                 cx,
             );
             self.window.sent(cx.now.mono, last);
@@ -262,7 +222,7 @@ impl Proposer {
         let is_meant = self.offer().is_some_and(|it| it.session == session)
             && self.route.is_some_and(|it| it.leader == leader);
         if is_meant && core::mem::take(&mut self.has_asked) {
-            self.next = self.next.min(from).max(self.oldest);
+            self.next = self.next.min(from).max(self.queue.oldest());
             self.window.lost();
             self.retry.end_back_off();
         }
@@ -274,9 +234,9 @@ impl Proposer {
         let applied = mode.replica().applied().entry;
         let Some(responses) = mode.state_mut().effects.responses() else { return };
         responses.outcomes.clear();
-        let is_overdue = self.proposals.get(0).is_some_and(|it| it.is_overdue(cx));
+        let is_overdue = self.is_overdue(cx);
         if applied != self.applied || responses.has_gap || !is_running || is_overdue {
-            responses.first = self.oldest;
+            responses.first = self.queue.oldest();
             self.applied = applied;
             self.conclude(mode, (is_usable, is_running), cx);
         }
@@ -289,21 +249,21 @@ impl Proposer {
         (is_usable, is_running): (bool, bool),
         cx: &mut Context<'_>,
     ) {
-        let oldest = self.oldest;
-        let offset = self.proposals.get(0).map_or(self.bytes, |it| it.offset);
+        let oldest = self.queue.oldest();
+        let offset = self.queue.offset(oldest);
         let has_seen_all = is_usable && self.take_responses(mode);
-        if self.oldest > oldest {
+        if self.queue.oldest() > oldest {
             self.measure(offset, cx);
         }
         if !has_seen_all || !is_running {
-            self.give_up(mode, |it| !is_running || it.oldest <= it.last_offered);
+            self.give_up(mode, |it| !is_running || it.queue.oldest() <= it.last_offered);
             self.session = Session::None;
         }
-        self.give_up(mode, |it| it.proposals.get(0).is_some_and(|it| it.is_overdue(cx)));
+        self.give_up(mode, |it| it.is_overdue(cx));
         self.follow_session(mode);
-        if self.oldest > oldest {
-            self.next = self.next.max(self.oldest);
-            self.is_due |= self.next < self.end();
+        if self.queue.oldest() > oldest {
+            self.next = self.next.max(self.queue.oldest());
+            self.is_due |= self.next < self.queue.end();
             cx.output(Output::Outcomes);
         }
     }
@@ -326,10 +286,10 @@ impl Proposer {
             let refusal =
                 if replica.is_too_large() { Refusal::StateTooLarge } else { Refusal::Unavailable };
             // The session will never apply a lower number.
-            while self.oldest < number {
+            while self.queue.oldest() < number {
                 self.end_oldest(mode, Outcome::Refused(Refusal::Unavailable));
             }
-            if self.oldest == number {
+            if self.queue.oldest() == number {
                 self.end_oldest(
                     mode,
                     response.take().map_or(Outcome::Refused(refusal), Outcome::Done),
@@ -346,8 +306,7 @@ impl Proposer {
 
     #[inline]
     fn end_oldest<M: Mode>(&mut self, mode: &mut M, outcome: Outcome<ResponseOf<M>>) {
-        self.proposals.pop_front();
-        self.oldest = self.oldest.saturating_add(1);
+        self.queue.pop();
         if let Some(responses) = mode.state_mut().effects.responses() {
             // There is room for all proposals.
             let _ = responses.outcomes.push(outcome);
@@ -357,10 +316,10 @@ impl Proposer {
     /// Ends the oldest proposals without a response, as long as a condition holds.
     #[inline]
     fn give_up(&mut self, mode: &mut impl Mode, goes_on: impl Fn(&Self) -> bool) {
-        while !self.proposals.is_empty() && goes_on(self) {
+        while !self.queue.is_empty() && goes_on(self) {
             let replica = mode.replica();
             let needs_rules = replica.raft().leader().is_some() && !replica.state().skips_nothing();
-            let outcome = if self.oldest <= self.last_offered {
+            let outcome = if self.queue.oldest() <= self.last_offered {
                 Outcome::Unknown
             } else if needs_rules && !replica.raft().leads() {
                 Outcome::Refused(Refusal::TooNew)
@@ -375,15 +334,15 @@ impl Proposer {
     fn measure(&mut self, offset: u64, cx: &Context<'_>) {
         let now = cx.now.mono;
         let timeout = cx.own.config.timeout;
-        if self.next < self.end() {
-            let reached = self.proposals.get(0).map_or(self.bytes, |it| it.offset);
+        if self.next < self.queue.end() {
+            let reached = self.queue.offset(self.queue.oldest());
             self.window.delivered(now, reached.saturating_sub(offset), timeout);
         }
-        match self.window.answered(now, self.oldest.saturating_sub(1), timeout) {
+        match self.window.answered(now, self.queue.oldest().saturating_sub(1), timeout) {
             Some(round_trip) => self.retry.measure(round_trip),
             None => self.retry.end_back_off(),
         }
-        let is_idle = self.proposals.is_empty();
+        let is_idle = self.queue.is_empty();
         self.late_at = if is_idle { Instant::ORIGIN } else { now.after(self.retry.wait()) };
     }
 
@@ -396,14 +355,14 @@ impl Proposer {
             let opening = Body::Request(Request::Open { client: session });
             self.session = if replica.entries(at.next(), applied).any(|it| it.body == opening) {
                 Session::Open(session)
-            } else if self.proposals.is_empty() {
+            } else if self.queue.is_empty() {
                 Session::None
             } else {
                 Session::Unopened(session, applied)
             };
         }
         let is_needed = match self.session {
-            _ if self.proposals.is_empty() => false,
+            _ if self.queue.is_empty() => false,
             Session::None => true,
             Session::Unopened(..) => false,
             Session::Open(session) => replica.outcome(session, 0) == replica::Outcome::NoSession,
