@@ -56,7 +56,7 @@ pub struct Limits {
     pub runs: usize,
     /// Configuration changes in the log after its start.
     pub configurations: usize,
-    /// Entries in the log after its start.
+    /// Entries in the log after its start. With the value of [`SERVER`], a large state has [a longer log](LOG_ENTRIES).
     pub entries: usize,
     /// Entries in one append message. The log is compacted when it is half full, so keep `runs + batch` within half of `entries`. Otherwise
     /// it may refuse a whole batch until smaller ones have filled that half.
@@ -171,6 +171,10 @@ pub(crate) const LONGEST_SNAPSHOT: usize = MOST.snapshot * SNAPSHOT_RESERVE;
 /// A leader refuses commands while the entries of its log [weigh](crate::StateMachine::weight) so many bytes. Snapshots shorten the log
 /// long before, unless the state is too large for one.
 pub const LOG_BYTES: u64 = 1 << 30;
+
+/// The most entries of any log. From [rules 8](crate::rules) on, a log with the [`Limits::entries`] of [`SERVER`] may have one entry for
+/// each 64 bytes of its snapshot. See [the length of the log](crate::replica::Replica#the-length-of-the-log).
+pub const LOG_ENTRIES: usize = by_backend(SERVER.snapshot / 64, BOARD.entries);
 
 /// The most leases that any table can be configured for.
 #[cfg(feature = "alloc")]

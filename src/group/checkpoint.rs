@@ -156,7 +156,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn needs_checkpoint(&self) -> bool {
         let opening = self.opening();
         let is_on_its_way = opening.is_checkpoint && !self.snapshots.is_too_old(opening.epoch);
-        self.has_reached(Fill::Long) || (self.is_state_wanted() && !is_on_its_way)
+        (self.has_reached(Fill::Long) && !self.expects_compaction())
+            || (self.is_state_wanted() && !is_on_its_way)
     }
 
     /// Takes a snapshot of the state at an opening that is a checkpoint.

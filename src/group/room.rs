@@ -67,16 +67,30 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
 
     /// Whether the entries or the runs have.
     pub(super) fn uses_log(&self, fill: Fill) -> bool {
+        self.replica.raft().log().last().index >= self.part_of_log(fill) || self.uses_runs(fill)
+    }
+
+    fn uses_runs(&self, fill: Fill) -> bool {
         let (log, limits) = (self.replica.raft().log(), &self.replica.raft().config().limits);
         let runs = limits.runs.saturating_sub(RESERVED);
-        log.last().index >= self.part_of_log(fill)
-            || log.runs().len() >= runs.saturating_mul(self.eighths(fill)) / 8
+        log.runs().len() >= runs.saturating_mul(self.eighths(fill)) / 8
+    }
+
+    /// Whether the state that this member reports will shorten a lengthened log, so that a second checkpoint would only write a large
+    /// state again. A liar can then keep the state from being certified. That uses up runs, so it ends long before the room for openings does.
+    pub(super) fn expects_compaction(&self) -> bool {
+        let opening = self.opening();
+        self.replica.raft().is_lengthened()
+            && opening.is_checkpoint
+            && self.snapshots.stored().is_some_and(|it| it.is_at(&opening.end))
+            && !self.uses_runs(Fill::Long)
+            && !self.uses_log(Fill::Full)
     }
 
     /// The index at which so much of the log's entries is used.
     pub(super) fn part_of_log(&self, fill: Fill) -> Index {
         let (log, limits) = (self.replica.raft().log(), &self.replica.raft().config().limits);
-        let all = limits.entries.saturating_sub(reserved(limits));
+        let all = self.replica.raft().usual_entries().saturating_sub(reserved(limits));
         log.start().index.plus((all as u64).saturating_mul(self.eighths(fill) as u64) / 8)
     }
 

@@ -67,6 +67,7 @@ impl Node {
 /// let config = Config::new(GroupId::new(0x8f3a_11c2), founders).with_election_timeout(Span::secs(1));
 /// ```
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[allow(clippy::struct_excessive_bools, reason = "the settings are independent")]
 pub struct Config {
     pub(super) group: GroupId,
     /// In the order of their ids, which is that of their slots.
@@ -80,6 +81,9 @@ pub struct Config {
     pub(super) founds_explicitly: bool,
     pub(super) clock_drift: Option<u32>,
     pub(super) reports_applied: bool,
+    /// Whether every state counts as large. Only the sandbox sets this.
+    #[cfg(feature = "alloc")]
+    pub(super) is_scaled_down: bool,
     has_long_commands: bool,
     limits: Limits,
     upgrades: Policy,
@@ -104,6 +108,8 @@ impl Config {
             founds_explicitly: false,
             clock_drift: None,
             reports_applied: false,
+            #[cfg(feature = "alloc")]
+            is_scaled_down: false,
             has_long_commands: false,
             limits: MOST,
             upgrades: Policy::Raise,

@@ -5,6 +5,9 @@
 //! 3. A file is erased only while the image in the other one is durable.
 
 #[cfg(feature = "alloc")]
+mod draft;
+
+#[cfg(feature = "alloc")]
 use super::buffers::bytes_in;
 #[cfg(not(feature = "alloc"))]
 use super::buffers::length_of;
@@ -55,6 +58,11 @@ pub(super) struct Journal {
     sealed_length: usize,
     longest: usize,
     slack: usize,
+    /// The next image also waits until the file has this length, and while there is a draft.
+    #[cfg(feature = "alloc")]
+    shortest: usize,
+    #[cfg(feature = "alloc")]
+    draft: Option<draft::Draft>,
     /// The numbers of the last seal, and of the last that is known to be durable.
     sealed: u64,
     durable: Option<u64>,
@@ -80,6 +88,10 @@ impl Journal {
             sealed_length: 0,
             longest: 0,
             slack: own.config.limits().entries.saturating_mul(256).min(SLACK),
+            #[cfg(feature = "alloc")]
+            shortest: 0,
+            #[cfg(feature = "alloc")]
+            draft: None,
             sealed: found.last.map_or(0, |it| it.number),
             durable: None,
             image: None,
@@ -105,6 +117,13 @@ impl Journal {
     /// When the sync that is under way began.
     pub(super) fn syncs_since(&self) -> Option<Instant> {
         self.syncing.as_ref().map(|it| it.began)
+    }
+
+    const fn postpones_image(&self) -> bool {
+        #[cfg(feature = "alloc")]
+        return self.length < self.shortest || self.draft.is_some();
+        #[cfg(not(feature = "alloc"))]
+        false
     }
 
     /// Whether the present step has written a record.
@@ -217,7 +236,11 @@ impl Context<'_> {
             self.seal();
         }
         let it = &mut *self.journal;
-        if it.durable.is_some() && it.image.is_none() && it.length >= it.longest {
+        if it.durable.is_some()
+            && it.image.is_none()
+            && it.length >= it.longest
+            && !it.postpones_image()
+        {
             (it.file, it.length, it.sum) = (it.file ^ 1, 0, Sum::NEW);
             if !it.is_open {
                 self.output(Output::Erase { file: self.journal.file });

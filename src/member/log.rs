@@ -79,8 +79,25 @@ pub(super) fn recover<S: State>(
 
 /// Writes the snapshots and the log.
 pub(super) fn image<S: State>(replica: &Replica<Encoded<S>>, cx: &mut Context<'_>) {
+    #[cfg(feature = "alloc")]
+    if let Some(snapshot) = cx.journal.drafted() {
+        let writes = replica.image().filter_map(|it| from(snapshot.boundary.index, it));
+        return writes.for_each(|it| persist(replica, it, cx));
+    }
     replica.stored_bytes().into_iter().chain(replica.pending_bytes()).for_each(|it| store(it, cx));
     replica.image().for_each(|it| persist(replica, it, cx));
+}
+
+/// The part of a write from the last entry of a snapshot on. That entry stays, because a restart drops the later ones if it contradicts the snapshot.
+#[cfg(feature = "alloc")]
+fn from(boundary: Index, write: Write) -> Option<Write> {
+    match write {
+        _ if write.entries().is_some_and(|(_, last)| last < boundary) => None,
+        Write::Append { term, first, last } => {
+            Some(Write::Append { term, first: first.max(boundary), last })
+        }
+        other => Some(other),
+    }
 }
 
 /// Performs an output of the replica, unless it is a message to send.
@@ -98,6 +115,12 @@ pub(super) fn perform<S: State>(
         Output::Persist { receipt, write } => {
             cx.journal.written.log = Some(receipt);
             persist(replica, write, cx);
+        }
+        #[cfg(feature = "alloc")]
+        Output::Store { snapshot }
+            if !replica.is_small(snapshot.size.into()) && !replica.raft().has_liars() =>
+        {
+            cx.begin_draft(snapshot);
         }
         Output::Store { snapshot } => {
             cx.journal.written.snapshot = Some(snapshot);

@@ -79,6 +79,8 @@ macro_rules! encoding {
 }
 
 mod answers;
+#[cfg(feature = "alloc")]
+mod background;
 mod buffers;
 pub mod client;
 #[cfg(feature = "alloc")]
@@ -118,6 +120,8 @@ mod waiting;
 mod wall_clock;
 
 pub use crate::membership::founding::NotFounded;
+#[cfg(feature = "alloc")]
+pub use background::{Frozen, Snapshot};
 pub use client::Client;
 pub use config::{Config, ConfigError, Node};
 pub use encoded::State;
@@ -156,6 +160,8 @@ pub struct Member<M> {
     early: early::Early,
     waiting: Waiting,
     proposals: proposals::Proposals,
+    #[cfg(feature = "alloc")]
+    background: background::Background,
     buffers: buffers::Buffers,
     /// What the host was told last.
     status: Status,
@@ -238,6 +244,8 @@ impl<M: Mode> Member<M> {
             founding: Founding::BEGUN,
             waiting: Waiting::default(),
             proposals: proposals::Proposals::default(),
+            #[cfg(feature = "alloc")]
+            background: background::Background::default(),
             buffers: buffers::Buffers::default(),
             status: Status::Starting,
         }
@@ -245,6 +253,10 @@ impl<M: Mode> Member<M> {
 
     #[inline(always)]
     fn read(&mut self, now: Now, records: Records<'_>) -> Result<(), RecoverError> {
+        #[cfg(feature = "alloc")]
+        if self.own.config.is_scaled_down {
+            self.mode.replica_mut().scale_down();
+        }
         self.mode.recover(now, &self.own, records)?;
         let has_entry = self.mode.replica().raft().log().last() > EntryId::ZERO;
         self.founding.recover(&self.own, records, has_entry)

@@ -5,7 +5,8 @@
 //!
 //! Each seal says which earlier one was durable. That tells a write that a crash has cut off from later damage.
 //!
-//! Zeros between records are padding, and no checksum covers them. A host that writes whole words adds them at a sync.
+//! Zeros between records are padding, and no checksum covers them. A host that writes whole words adds them at a sync. A record that spans
+//! several syncs is cut at multiples of 4 MiB in its file, so it gets none.
 
 use super::RecoverError;
 use super::sum::Sum;

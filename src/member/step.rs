@@ -44,6 +44,10 @@ impl<M: Mode> Machine for Member<M> {
             Status::Waiting if self.journal.is_closing() => None,
             Status::Waiting if !self.founding.has_begun() => self.founding.deadline(),
             Status::Waiting | Status::Running => {
+                #[cfg(feature = "alloc")]
+                if self.background.is_due() {
+                    return Some(self.now);
+                }
                 let gives_up_at = disk_deadline(&self.mode, &self.journal, &self.own);
                 self.mode
                     .deadline()
@@ -143,6 +147,8 @@ impl<M: Mode> Member<M> {
             }
             #[cfg(feature = "alloc")]
             cx.tell_commits(mode);
+            #[cfg(feature = "alloc")]
+            self.background.follow(mode, cx);
             cx.watch_wall_clock(mode);
         }
         // The replica's log may be ahead of such a state, and what the step has concluded from both is wrong. So it ends like a crash.
@@ -162,13 +168,19 @@ impl<M: Mode> Member<M> {
             return Ok(());
         }
         cx.follow_rules(mode.replica().state().rules_number());
-        cx.finish(|cx| {
-            founding.image(cx);
-            mode.image(cx);
-        });
+        #[cfg(feature = "alloc")]
+        if cx.prepare_image(mode.replica()) {
+            cx.end_draft(|cx| write_image(mode, founding, cx));
+        }
+        cx.finish(|cx| write_image(mode, founding, cx));
         report_status(mode, founding, status, unusable, cx);
         Ok(())
     }
+}
+
+fn write_image(mode: &mut impl Mode, founding: &Founding, cx: &mut Context<'_>) {
+    founding.image(cx);
+    mode.image(cx);
 }
 
 /// Tells the host if the step has changed the status.

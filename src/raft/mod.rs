@@ -69,6 +69,7 @@ mod follower;
 mod input;
 mod leadership;
 mod lease;
+mod length;
 mod log;
 mod message;
 mod output;
@@ -145,6 +146,8 @@ pub struct Raft {
     term: Term,
     vote: Option<Slot>,
     log: Log,
+    #[cfg(feature = "alloc")]
+    length: length::Length,
     commit: Index,
     role: Role,
     /// The election timer. When it expires, a follower or candidate starts an election, and a leader checks
@@ -192,6 +195,8 @@ impl Raft {
             term: Term::ZERO,
             vote: None,
             log: Log::new(EntryId::ZERO, Configuration::of(config.voters)),
+            #[cfg(feature = "alloc")]
+            length: length::Length { usual: config.limits.entries, most: config.limits.entries },
             commit: Index::ZERO,
             role: Role::Follower(Following::no_leader()),
             election_timer: None,

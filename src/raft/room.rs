@@ -25,7 +25,8 @@ impl Raft {
     #[cfg_attr(feature = "alloc", inline(always))]
     pub(crate) fn room_for_proposals(&self) -> u64 {
         let last = self.log.last().index;
-        self.last_index_with_room(self.term, last, None).above(last)
+        let spare = self.most_entries().wrapping_sub(self.usual_entries());
+        self.last_index_with_room(self.term, last, None).above(last).saturating_sub(spare as u64)
     }
 
     /// The highest index up to which the log has room for entries of `term` after the entry at `before`.
@@ -43,12 +44,12 @@ impl Raft {
         before: Index,
         configuration: Option<&Configuration>,
     ) -> Index {
-        let Limits { runs, entries, .. } = self.config.limits;
+        let Limits { runs, .. } = self.config.limits;
         if !self.has_room_for(before, term, configuration) {
             return before;
         }
         let future_runs = runs.saturating_sub(self.log.runs_with(before, term));
-        let mut entries = entries.saturating_sub(future_runs);
+        let mut entries = self.most_entries().saturating_sub(future_runs);
         if self.has_liars() {
             let openings = self.openings_reserved(term);
             if future_runs < openings {

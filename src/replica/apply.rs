@@ -85,6 +85,8 @@ impl<S: StateMachine> Replica<S> {
                 break;
             }
             self.applied = at;
+            #[cfg(feature = "alloc")]
+            self.length.note_rules(&self.state, index);
         }
         if self.applied.entry.index < self.from_raft.committed {
             self.stop(out); // An entry is missing, or the state has failed.

@@ -147,6 +147,8 @@ impl<S: StateMachine> Replica<S> {
         self.sessions.replace(Sessions::new());
         self.roster = Roster::new();
         self.applied = Position { entry: EntryId::ZERO, stamp: Stamp::ZERO };
+        #[cfg(feature = "alloc")]
+        self.follow_restored_state();
         Ok(())
     }
 

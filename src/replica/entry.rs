@@ -166,7 +166,7 @@ impl<C: Hash> Hash for SizedEntry<C> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Window<C> {
     start: Index,
-    entries: Ring<SizedEntry<C>, { limits::MOST.entries }>,
+    entries: Ring<SizedEntry<C>, { limits::LOG_ENTRIES }>,
 }
 
 impl<C> Window<C> {
@@ -237,6 +237,15 @@ impl<C> Window<C> {
             }
         }
         newest
+    }
+
+    /// Gives back the memory that the present entries do not need.
+    #[cfg(feature = "alloc")]
+    pub(super) fn release_room(&mut self) {
+        let mut former = core::mem::take(&mut self.entries);
+        while let Some(it) = former.pop_front() {
+            let _ = self.entries.push(it);
+        }
     }
 
     /// Truncates the window: drops every entry from `from` on.

@@ -2,8 +2,8 @@
 //!
 //! Boards have none of this.
 
-use super::size::SMALL;
 use super::{Output, Replica, Sessions, SnapshotBytes};
+use crate::codec::Count;
 use crate::id::Index;
 use crate::machine::Outbox;
 use crate::membership::Roster;
@@ -19,6 +19,11 @@ pub(super) enum Encoder {
     Host,
     Due,
     UnderWay,
+    /// The state must be [measured](super::size) between two snapshots.
+    CountIsDue,
+    Counting,
+    /// A snapshot has become due meanwhile.
+    CountingAndDue,
 }
 
 /// Adds nothing, so that equal replicas have equal hashes with and without an allocator.
@@ -35,26 +40,45 @@ pub struct Frozen<S: StateMachine> {
     roster: Roster,
     state: S,
     limit: usize,
+    only_counts: bool,
 }
 
 impl<S: StateMachine> Frozen<S> {
-    /// Encodes the snapshot, on any thread.
+    /// Encodes the snapshot, on any thread. Between the snapshots of a [long log](Replica#the-length-of-the-log), it may only measure the state.
     #[must_use]
     pub fn encode(self) -> Encoded {
         let parts = (self.at, &self.configuration, &self.sessions, &self.roster);
-        Encoded(self.at.entry.index, SnapshotBytes::encoded(parts, &self.state, self.limit))
+        let outcome = if self.only_counts {
+            let mut count = Count::default();
+            let counted = super::snapshot::encode(parts, &self.state, &mut count);
+            Outcome::Size(counted.ok().map(|()| count.0).filter(|it| *it <= self.limit))
+        } else {
+            Outcome::Bytes(SnapshotBytes::encoded(parts, &self.state, self.limit))
+        };
+        Encoded { at: self.at.entry.index, outcome }
     }
 }
 
 /// The result of [`Frozen::encode`].
-#[derive(Debug)]
-pub struct Encoded(Index, Option<SnapshotBytes>);
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Encoded {
+    at: Index,
+    outcome: Outcome,
+}
+
+/// Each has `None` if the state fits no snapshot.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+enum Outcome {
+    Bytes(Option<SnapshotBytes>),
+    Size(Option<usize>),
+}
 
 impl Encoded {
-    /// The snapshot and its bytes. `None` if the state is too large.
+    /// The snapshot and its bytes. `None` if the state is too large, or was only measured.
     #[must_use]
     pub fn snapshot(&self) -> Option<(Snapshot, &[u8])> {
-        self.1.as_ref().map(|it| (it.snapshot(), it.bytes()))
+        let Outcome::Bytes(bytes) = &self.outcome else { return None };
+        bytes.as_ref().map(|it| (it.snapshot(), it.bytes()))
     }
 }
 
@@ -74,11 +98,13 @@ impl<S: StateMachine> Replica<S> {
     /// state. If it returns `None`, the replica encodes its snapshots itself from now on.
     #[inline]
     pub fn freeze(&mut self, copy: impl FnOnce(&S) -> Option<S>) -> Option<Frozen<S>> {
-        if self.encoder != Encoder::Due {
-            return None;
-        }
+        let next = match self.encoder {
+            Encoder::Due => Encoder::UnderWay,
+            Encoder::CountIsDue => Encoder::Counting,
+            _ => return None,
+        };
         let state = copy(&self.state);
-        self.encoder = if state.is_some() { Encoder::UnderWay } else { Encoder::Step };
+        self.encoder = if state.is_some() { next } else { Encoder::Step };
         Some(Frozen {
             state: state?,
             at: self.applied,
@@ -86,21 +112,31 @@ impl<S: StateMachine> Replica<S> {
             sessions: self.sessions.clone(),
             roster: self.roster.clone(),
             limit: self.longest_snapshot(),
+            only_counts: next == Encoder::Counting,
         })
     }
 
-    /// Takes a snapshot that is durable, or that the host stores next. Returns it, unless the state was too large or a leader's snapshot has overtaken it. Only
+    /// Takes a snapshot that is durable, or that the host stores next. Returns it, unless the state was too large or only measured, or a leader's snapshot has overtaken it. Only
     /// events are output.
     pub fn adopt<X: Outbox<Output> + ?Sized>(
         &mut self,
         encoded: Encoded,
         out: &mut X,
     ) -> Option<Snapshot> {
-        self.encoder = Encoder::Host;
-        let Encoded(at, bytes) = encoded;
-        if self.pending_snapshot.is_some() || at <= self.raft.log().start().index {
-            return None;
-        }
+        let is_due = matches!(self.encoder, Encoder::Due | Encoder::CountingAndDue);
+        self.encoder = if is_due { Encoder::Due } else { Encoder::Host };
+        let Encoded { at, outcome } = encoded;
+        let bytes = match outcome {
+            _ if at < self.raft.log().start().index => return None,
+            Outcome::Size(size) => {
+                self.note_count(at, size, out);
+                return None;
+            }
+            _ if self.pending_snapshot.is_some() || at == self.raft.log().start().index => {
+                return None;
+            }
+            Outcome::Bytes(bytes) => bytes,
+        };
         let snapshot = bytes.as_ref().map(SnapshotBytes::snapshot);
         self.note_snapshot(at, snapshot.map(|it| it.size), out);
         self.pending_snapshot = bytes;
@@ -110,11 +146,48 @@ impl<S: StateMachine> Replica<S> {
     /// Asks the host for the next snapshot, if that is not small. Returns whether the host encodes it.
     pub(super) fn leaves_snapshot_to_host(&mut self) -> bool {
         let last = self.raft.snapshot().map_or(0, |it| it.size);
-        if self.encoder == Encoder::Host
-            && self.window.bytes().saturating_add(last.into()) >= SMALL as u64
-        {
-            self.encoder = Encoder::Due;
+        let is_small = self.is_small(self.window.bytes().saturating_add(last.into()));
+        self.encoder = match self.encoder {
+            Encoder::Host if is_small => Encoder::Host,
+            Encoder::Host | Encoder::CountIsDue => Encoder::Due,
+            Encoder::Counting => Encoder::CountingAndDue,
+            other => other,
+        };
+        self.waits_for_host()
+    }
+
+    /// Asks the host to measure a state whose snapshots are rare. Returns whether the host does so.
+    pub(super) fn leaves_count_to_host(&mut self) -> bool {
+        if !self.raft.is_lengthened() || self.raft.has_liars() {
+            return false;
         }
-        matches!(self.encoder, Encoder::Due | Encoder::UnderWay)
+        if self.encoder == Encoder::Host {
+            self.encoder = Encoder::CountIsDue;
+        }
+        self.waits_for_host()
+    }
+
+    /// As [`freezing`](Self::freezing).
+    #[inline]
+    pub(crate) fn leave_snapshots_to_host(&mut self) {
+        if self.encoder == Encoder::Step {
+            self.encoder = Encoder::Host;
+        }
+    }
+
+    #[inline]
+    pub(crate) const fn waits_for_host(&self) -> bool {
+        !matches!(self.encoder, Encoder::Step | Encoder::Host)
+    }
+
+    /// Stops waiting for the host, and takes the snapshot that is due. Returns it, if it must be stored.
+    pub(crate) fn encode_without_host<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        out: &mut X,
+    ) -> Option<Snapshot> {
+        let former = core::mem::replace(&mut self.encoder, Encoder::Step);
+        let is_due = !matches!(former, Encoder::CountIsDue | Encoder::Counting)
+            && self.applied.entry.index > self.raft.log().start().index;
+        if is_due && self.may_take_snapshot() { self.write_snapshot(out) } else { None }
     }
 }

@@ -83,6 +83,8 @@ mod header;
 mod input;
 #[cfg(feature = "alloc")]
 mod large;
+#[cfg(feature = "alloc")]
+mod length;
 mod log_bytes;
 mod members;
 mod output;
@@ -200,6 +202,13 @@ impl core::hash::Hash for Exists {
 /// assert!(!sent.is_empty(), "it has heard no leader, and asks for votes");
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
+///
+/// # The length of the log
+///
+/// A snapshot is due when half of [`Limits::entries`](crate::limits::Limits::entries) are used, or when the entries have about as many
+/// bytes as the last snapshot. A large state would thus be written far more often than its commands. So the log may have one entry for each 64 bytes of the
+/// snapshot at its start, up to [`LOG_ENTRIES`](crate::limits::LOG_ENTRIES). That needs the default limit of entries with `alloc`, and a
+/// snapshot whose state has [rules 8](crate::rules).
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Replica<S: StateMachine> {
     #[cfg(not(feature = "alloc"))]
@@ -229,6 +238,8 @@ pub struct Replica<S: StateMachine> {
     pending_snapshot: Option<SnapshotBytes>,
     #[cfg(feature = "alloc")]
     encoder: large::Encoder,
+    #[cfg(feature = "alloc")]
+    length: length::Length,
     size: size::Size,
     /// Followers that refuse this leader's newest entries because of their timestamps.
     refused_by: Members,
@@ -297,6 +308,8 @@ impl<S: StateMachine> Replica<S> {
             pending_snapshot: None,
             #[cfg(feature = "alloc")]
             encoder: large::Encoder::Step,
+            #[cfg(feature = "alloc")]
+            length: length::Length::default(),
             size: size::Size::UNKNOWN,
             refused_by: Members::NONE,
             evicted_in_step: false,

@@ -144,7 +144,7 @@ impl<S: StateMachine> Replica<S> {
         entries: &[Entry<S::Command>],
         out: &mut X,
     ) -> u32 {
-        let most = self.raft.config().limits.entries as u64;
+        let most = self.raft.most_entries() as u64;
         let end = self.raft.log().start().index.plus(most);
         let mut last_stamp = self.window.get(prev.index).map_or(Stamp::ZERO, |entry| entry.stamp);
         let mut index = prev.index;

@@ -99,7 +99,7 @@ impl<S: StateMachine> Replica<S> {
                 self.replay_entries(term, index, index, entries)?;
             }
         }
-        let is_too_long = self.window.len() > self.raft.config().limits.entries;
+        let is_too_long = self.window.len() > self.raft.most_entries();
         if is_too_long || self.window.last() != self.raft.log().last().index {
             return Err(RecoverError::Entries);
         }

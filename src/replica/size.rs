@@ -141,7 +141,7 @@ impl<S: StateMachine> Replica<S> {
     pub(super) fn spares_log(&self) -> bool {
         self.overflows()
             && self.size.reserved.is_some()
-            && self.window.len() >= (self.raft.config().limits.entries / 4).saturating_mul(3)
+            && self.window.len() >= (self.raft.usual_entries() / 4).saturating_mul(3)
     }
 
     /// Whether the state may overflow before this member sees it. That is so if the entries that are not applied yet and `more` commands
@@ -184,13 +184,13 @@ impl<S: StateMachine> Replica<S> {
     }
 
     fn count_bytes<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
-        let size = self.snapshot_size().filter(|it| *it <= self.longest_snapshot());
-        let before = self.size.level;
-        self.take_size(self.applied.entry.index, size);
-        if self.size.level != before || self.size.is_reported != self.is_too_large() {
-            self.report_size(size, out);
-        }
         let stored = self.raft.snapshot().filter(|it| it.size as usize > self.state_limit());
+        #[cfg(feature = "alloc")]
+        if stored.is_none() && !self.is_too_large() && self.leaves_count_to_host() {
+            return;
+        }
+        let size = self.snapshot_size().filter(|it| *it <= self.longest_snapshot());
+        self.note_count(self.applied.entry.index, size, out);
         if stored.is_none() || self.is_too_large() {
             return;
         }
@@ -200,6 +200,20 @@ impl<S: StateMachine> Replica<S> {
             self.size.not_before = self.after_pause(size.unwrap_or(0).max(SMALL));
         } else if self.may_take_snapshot() {
             self.begin_snapshot(out);
+        }
+    }
+
+    /// Takes the size that a snapshot after this entry would have. `None` if the state would fit none.
+    pub(super) fn note_count<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        at: Index,
+        size: Option<usize>,
+        out: &mut X,
+    ) {
+        let before = self.size.level;
+        self.take_size(at, size);
+        if self.size.level != before || self.size.is_reported != self.is_too_large() {
+            self.report_size(size, out);
         }
     }
 

@@ -124,6 +124,23 @@ impl<S: StateMachine> Replica<S> {
         next.map_or(&[], |next| &next.bytes)
     }
 
+    /// The same, or `None` if the replica has dropped that snapshot.
+    #[cfg(feature = "alloc")]
+    pub(crate) fn whole_bytes_of(&self, snapshot: &Snapshot) -> Option<&[u8]> {
+        let next = self.pending_snapshot.as_ref()?;
+        (next.snapshot == *snapshot && next.is_complete()).then_some(&next.bytes)
+    }
+
+    /// At least about so many bytes are in the snapshots and the entries. An entry weighs more than its encoding.
+    #[cfg(feature = "alloc")]
+    pub(crate) fn bytes_in_image(&self) -> u64 {
+        let pending = self.pending_snapshot.as_ref().filter(|it| it.is_complete());
+        let snapshots = self.stored_snapshot.iter().chain(pending);
+        snapshots
+            .map(|it| it.snapshot.size.into())
+            .fold(self.window.bytes() / 2, u64::saturating_add)
+    }
+
     /// The snapshot that the host has been told to store, while the log does not begin there.
     pub(crate) fn pending_bytes(&self) -> Option<(Snapshot, &[u8])> {
         let whole = self.pending_snapshot.as_ref().filter(|it| it.is_intact());
@@ -140,7 +157,7 @@ impl<S: StateMachine> Replica<S> {
         let (limits, log) = (&self.raft.config().limits, self.raft.log());
         // A nearly full log is at least half full, because `Raft::new` allows at most half as many runs as entries.
         if self.pending_snapshot.is_some()
-            || self.window.len() >= limits.entries / 2
+            || self.window.len() >= self.raft.usual_entries() / 2
             || log.runs().len() >= limits.runs / 2
             || log.change_count() >= limits.configurations / 2
         {
@@ -163,9 +180,10 @@ impl<S: StateMachine> Replica<S> {
         }
     }
 
-    fn is_crowded(&self) -> bool {
-        let limits = &self.raft.config().limits;
-        self.window.len() >= limits.entries.saturating_sub(limits.entries / 8)
+    /// Whether the log is nearly full.
+    pub(crate) fn is_crowded(&self) -> bool {
+        let (limits, entries) = (&self.raft.config().limits, self.raft.usual_entries());
+        self.window.len() >= entries.saturating_sub(entries / 8)
             || self.raft.room_for_proposals() < limits.batch as u64
     }
 
@@ -173,7 +191,7 @@ impl<S: StateMachine> Replica<S> {
     /// entries that come during the transfer. It does so only once, because as many entries may come in each round trip.
     pub(super) fn renew_snapshot<X: Outbox<Output> + ?Sized>(&mut self, to: Slot, out: &mut X) {
         let after = self.applied.entry.index.above(self.raft.log().start().index);
-        let is_old = after > self.raft.config().limits.entries as u64 / 8;
+        let is_old = after > self.raft.usual_entries() as u64 / 8;
         let is_first = self.raft.begins_transfer(to) && !self.raft.has_sent(1);
         if is_old && is_first && self.may_take_snapshot() {
             self.begin_snapshot(out);
@@ -244,8 +262,8 @@ impl<S: StateMachine> Replica<S> {
         let (limits, log) = (&self.raft.config().limits, self.raft.log());
         let applied = self.applied.entry.index;
         let compactable = usize::try_from(applied.above(log.start().index)).unwrap_or(usize::MAX);
-        let is_long =
-            || self.window.len() >= limits.entries / 2 && compactable >= limits.entries / 4;
+        let entries = self.raft.usual_entries();
+        let is_long = || self.window.len() >= entries / 2 && compactable >= entries / 4;
         let has_many_runs = || {
             log.runs().len() >= limits.runs / 2
                 && log.runs().first().is_some_and(|run| run.last <= applied)
@@ -256,8 +274,10 @@ impl<S: StateMachine> Replica<S> {
             log.change_count() >= limits.configurations / 2
                 && log.configurations().skip(1).any(|change| change.at <= applied)
         };
-        let is_full =
-            || !self.raft.leads() && self.window.len().saturating_add(limits.runs) > limits.entries;
+        let is_full = || {
+            !self.raft.leads()
+                && self.window.len().saturating_add(limits.runs) > self.raft.most_entries()
+        };
         compactable > 0 && (is_long() || has_many_runs() || has_many_changes() || is_full())
     }
 
@@ -302,6 +322,8 @@ impl<S: StateMachine> Replica<S> {
         self.applied = Position { entry, stamp };
         self.from_raft.committed = self.from_raft.committed.max(entry.index);
         self.take_stored_time();
+        #[cfg(feature = "alloc")]
+        self.follow_restored_state();
         Ok(())
     }
 
@@ -386,6 +408,8 @@ impl<S: StateMachine> Replica<S> {
         let is_start = stepped.is_ok() && self.raft.log().start() == snapshot.boundary;
         if is_start {
             core::mem::swap(&mut self.stored_snapshot, &mut self.pending_snapshot);
+            #[cfg(feature = "alloc")]
+            self.follow_stored_snapshot();
         }
         self.pending_snapshot = None;
         if is_start && self.applied.entry.index < snapshot.boundary.index {

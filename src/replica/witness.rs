@@ -73,7 +73,10 @@ impl Witness {
     /// [`raft::ConfigError`] if the configuration is invalid.
     pub fn new(config: raft::Config) -> Result<Self, raft::ConfigError> {
         let from_raft = FromRaft { committed: Index::ZERO, received: None };
-        Ok(Self { raft: Raft::new(config)?, from_raft, head: List::new() })
+        let raft = Raft::new(config)?;
+        #[cfg(feature = "alloc")]
+        let raft = super::length::lengthened_for_witness(raft);
+        Ok(Self { raft, from_raft, head: List::new() })
     }
 
     /// Restores a write from before the restart.

@@ -1,0 +1,134 @@
+//! A large snapshot of a member with Raft alone begins the next image. So it is written once, and over several steps.
+//!
+//! 1. The *draft* is the other file with a head and a part of the snapshot's record. It has no seal that counts, so a restart takes it
+//!    for an image that was cut off. Meanwhile all other records go to the present file.
+//! 2. Each sync takes one more slice. So no sync of the log waits for more than that.
+//! 3. The step with the last slice writes the rest of the image. The replica hears that the snapshot is stored once that image is durable.
+//! 4. If the replica drops the snapshot, for example for that of a leader, the draft is erased.
+//!
+//! A hybrid member needs its former snapshot until the next one is certified. So it appends that one to the present file.
+
+use super::{Journal, head_of};
+use crate::codec::{Count, Sink};
+use crate::member::buffers::USUAL;
+use crate::member::mode::Context;
+use crate::member::records::Kind;
+use crate::member::sum::Sum;
+use crate::raft::Snapshot;
+use crate::replica::Replica;
+use crate::state_machine::StateMachine;
+use core::mem::swap;
+
+/// Each slice ends at a multiple of this in its file. Otherwise a host that writes whole words would add its padding within the record.
+const SLICE: usize = 4 << 20;
+const SCALED_SLICE: usize = 256;
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Draft {
+    snapshot: Snapshot,
+    /// How many of its bytes the file has.
+    written: usize,
+    /// These four are as in the journal.
+    file: usize,
+    format: u8,
+    length: usize,
+    sum: Sum,
+}
+
+impl Journal {
+    /// The snapshot with which the image begins that is being written.
+    pub(in crate::member) fn drafted(&self) -> Option<Snapshot> {
+        self.draft.map(|it| it.snapshot)
+    }
+
+    fn swap_files(&mut self, draft: &mut Draft) {
+        swap(&mut self.file, &mut draft.file);
+        swap(&mut self.length, &mut draft.length);
+        swap(&mut self.sum, &mut draft.sum);
+    }
+}
+
+impl Context<'_> {
+    /// Begins to store a snapshot, in the place of any other that is not whole yet.
+    pub(in crate::member) fn begin_draft(&mut self, snapshot: Snapshot) {
+        self.erase_draft();
+        let Journal { file, format, .. } = *self.journal;
+        let draft =
+            Draft { snapshot, written: 0, file: file ^ 1, format, length: 0, sum: Sum::NEW };
+        self.journal.draft = Some(draft);
+    }
+
+    fn erase_draft(&mut self) {
+        if let Some(draft) = self.journal.draft.take().filter(|it| it.length > 0) {
+            self.output(crate::member::Output::Erase { file: draft.file });
+        }
+    }
+
+    /// Call this after the last record of a step. Returns whether the draft has its whole snapshot, and [must end](Self::end_draft).
+    #[inline]
+    pub(in crate::member) fn prepare_image<S: StateMachine>(
+        &mut self,
+        replica: &Replica<S>,
+    ) -> bool {
+        let it = &mut *self.journal;
+        if it.length.saturating_add(USUAL) >= it.longest && it.is_open {
+            // An image that keeps most of a long file would only write it twice.
+            let kept = replica.bytes_in_image();
+            let kept =
+                if replica.is_small(kept) { 0 } else { kept.try_into().unwrap_or(usize::MAX) };
+            it.shortest = kept.saturating_mul(3);
+        }
+        it.draft.is_some() && self.write_slice(replica)
+    }
+
+    #[cold]
+    fn write_slice<S: StateMachine>(&mut self, replica: &Replica<S>) -> bool {
+        let Some(mut draft) = self.journal.draft else { return false };
+        let Some(bytes) = replica.whole_bytes_of(&draft.snapshot) else {
+            self.erase_draft();
+            return false;
+        };
+        if draft.format != self.journal.format {
+            self.begin_draft(draft.snapshot);
+            return self.write_slice(replica);
+        }
+        // The end of the sync brings another step. Until the present image is durable, the other file has the one that counts.
+        if self.journal.is_syncing() || self.journal.image.is_some() {
+            return false;
+        }
+        // This seal also causes the next sync.
+        self.seal();
+        self.journal.swap_files(&mut draft);
+        if self.journal.length == 0 {
+            self.record_head();
+            let head =
+                head_of(Kind::Snapshot, Count::of(&draft.snapshot).saturating_add(bytes.len()));
+            let _ = crate::codec::Codec::encode(&(head, draft.snapshot), self);
+        }
+        let rest = bytes.get(draft.written..).unwrap_or_default();
+        let slice = if self.own.config.is_scaled_down { SCALED_SLICE } else { SLICE };
+        let room = slice.saturating_sub(self.journal.length.checked_rem(slice).unwrap_or(0));
+        // Clients would wait for the other slices if the log became full.
+        let part = rest.get(..room).filter(|_| !replica.is_crowded()).unwrap_or(rest);
+        let _ = self.put(part);
+        self.flush();
+        self.journal.swap_files(&mut draft);
+        draft.written = draft.written.saturating_add(part.len());
+        self.journal.draft = Some(draft);
+        draft.written == bytes.len()
+    }
+
+    /// Lets `image` write everything but the snapshot, and goes on in the file of the draft.
+    #[cold]
+    pub(in crate::member) fn end_draft(&mut self, image: impl FnOnce(&mut Self)) {
+        let Some(mut draft) = self.journal.draft else { return };
+        self.journal.swap_files(&mut draft);
+        image(self);
+        self.seal();
+        let it = &mut *self.journal;
+        it.draft = None;
+        it.image = Some(it.sealed);
+        it.longest = it.length.saturating_mul(3).saturating_add(it.slack);
+        it.written.snapshot = Some(draft.snapshot);
+    }
+}
