@@ -35,7 +35,7 @@ impl<T, const N: usize> Scratch<T, N> {
     }
 
     /// Empties a list, and takes its room.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn keep(&mut self, list: &mut List<T, N>) {
         list.clear();
         let room = list.as_vec();

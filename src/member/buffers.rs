@@ -5,7 +5,7 @@
 
 use super::{Output, log};
 use crate::bounded::{List, Scratch};
-use crate::codec::{NoRoom, Sink};
+use crate::codec::{Codec, NoRoom, Sink};
 use crate::limits::{FRAME, MOST, by_backend, inline};
 use crate::{group, replica};
 
@@ -16,7 +16,7 @@ pub(super) type Target<'a> = Buffer;
 pub(super) type Target<'a> = dyn Sink + 'a;
 
 #[cfg(feature = "alloc")]
-pub(super) struct Buffer(alloc::vec::Vec<u8>);
+pub(super) struct Buffer(pub(super) alloc::vec::Vec<u8>);
 
 #[cfg(feature = "alloc")]
 impl Buffer {
@@ -42,13 +42,13 @@ pub(super) type Encoding<'a> = &'a dyn Fn(&mut Target<'_>) -> Result<(), NoRoom>
 pub(super) type Spare = Scratch<u8, FRAME>;
 
 /// A new buffer has room for so many bytes, which most frames and records do not exceed.
+#[cfg(feature = "alloc")]
 pub(super) const USUAL: usize = 256;
 
 /// What a member keeps from step to step, only to save allocations.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Buffers {
     pub(super) frame: Spare,
-    pub(super) record: Scratch<u8, { usize::MAX }>,
     pub(super) new_entries: Scratch<u8, { by_backend(usize::MAX, 0) }>,
     pub(super) entries: Scratch<log::Entry, { MOST.batch }>,
     pub(super) of_replica: Scratch<replica::Output, { inline(5 * MOST.members + 20) }>,
@@ -76,27 +76,41 @@ pub(super) fn bytes_of<const N: usize>(most: usize, it: Encoding<'_>) -> Option<
 }
 
 /// The same in this room.
-#[cfg(feature = "alloc")]
-#[inline]
+#[inline(always)]
 pub(super) fn bytes_in<const N: usize>(
     room: &mut Scratch<u8, N>,
     most: usize,
     it: Encoding<'_>,
 ) -> Option<List<u8, N>> {
+    bytes_after(room, most, &(), it)
+}
+
+/// The same with a head before the encoding.
+#[cfg(feature = "alloc")]
+#[inline(always)]
+pub(super) fn bytes_after<const N: usize>(
+    room: &mut Scratch<u8, N>,
+    most: usize,
+    head: &impl Codec,
+    it: Encoding<'_>,
+) -> Option<List<u8, N>> {
     let mut buffer = Buffer(room.take().into_vec());
     buffer.0.reserve(USUAL);
+    head.encode(&mut buffer).ok()?;
     it(&mut buffer).ok().filter(|()| buffer.0.len() <= most)?;
     List::from_vec(buffer.0)
 }
 
 #[cfg(not(feature = "alloc"))]
 #[inline(always)]
-pub(super) fn bytes_in<const N: usize>(
+pub(super) fn bytes_after<const N: usize>(
     _: &mut Scratch<u8, N>,
     most: usize,
+    head: &impl Codec,
     it: Encoding<'_>,
 ) -> Option<List<u8, N>> {
     let mut bytes = List::new();
+    head.encode::<dyn Sink>(&mut bytes).ok()?;
     (it(&mut bytes).is_ok() && bytes.len() <= most).then_some(bytes)
 }
 

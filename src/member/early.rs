@@ -67,7 +67,7 @@ impl Early {
     }
 
     /// Gives a message to the mode, now or later.
-    #[inline]
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn hear(
         &mut self,
         mode: &mut impl Mode,

@@ -74,7 +74,12 @@ impl<'a> NewEntries<'a> {
                 return;
             }
         }
-        log::perform(replica, *output, cx);
+        match output {
+            Output::Applied { .. } | Output::Submitted { .. } if !IS_INLINE => {
+                cx.follow(replica, *output);
+            }
+            _ => log::perform(replica, *output, cx),
+        }
     }
 
     /// Writes what travels with a header.

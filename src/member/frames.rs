@@ -2,11 +2,11 @@
 //!
 //! A fragment names its message by a digest of the content. So when a protocol repeats a message, the repetition fills the gaps.
 
-use super::buffers::{Encoding, bytes_in, bytes_of, length_of, write};
+use super::buffers::{Encoding, bytes_after, bytes_of, length_of, write};
 use super::mode::{Context, Run};
 use super::{Bytes, Output};
 use crate::bounded::{List, Map};
-use crate::codec::{Count, Digester, NoRoom, Sink, digest};
+use crate::codec::{Codec, Count, Digester, Malformed, NoRoom, Sink, digest};
 use crate::event::{Event, Ignored};
 use crate::id::NodeId;
 use crate::limits::{IS_INLINE, MESSAGE, MOST, by_backend, larger};
@@ -79,25 +79,47 @@ pub(super) struct Fragment {
     nth: u16,
 }
 
-crate::impl_codec!(struct Head { group, run, fragment });
+impl Codec for Head {
+    /// The words are written at once, because every frame has them.
+    #[cfg_attr(feature = "alloc", inline(always))]
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        let Run { incarnation, starts, number } = self.run;
+        self.group.encode(sink)?;
+        sink.put([incarnation.number(), starts, number].map(u64::to_le_bytes).as_flattened())?;
+        self.fragment.encode(sink)
+    }
+
+    #[inline]
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        let (group, run, fragment) = Codec::decode(bytes)?;
+        Ok(Self { group, run, fragment })
+    }
+}
+
 crate::impl_codec!(struct Fragment { digest, count, nth });
 
 impl Context<'_> {
     /// Sends a message to another node.
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn send(&mut self, to: NodeId, message: Encoding<'_>) {
         let head = Head { group: self.own.group, run: self.own.run, fragment: None };
         self.send_with(head, to, message);
     }
 
     /// The same with another head.
-    #[inline]
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn send_with(&mut self, head: Head, to: NodeId, message: Encoding<'_>) {
         let frame = self.own.config.frame;
-        let whole: Encoding<'_> = encoding!(head; |sink| message(sink));
-        if let Some(bytes) = bytes_in(&mut self.buffers.frame, frame, whole) {
+        if let Some(bytes) = bytes_after(&mut self.buffers.frame, frame, &head, message) {
             self.buffers.frame = self.lend(Output::Send { to, bytes });
-            return;
+        } else {
+            self.send_fragments(head, to, message);
         }
+    }
+
+    #[inline(never)]
+    fn send_fragments(&mut self, head: Head, to: NodeId, message: Encoding<'_>) {
+        let frame = self.own.config.frame;
         let seed = self.now.mono.as_micros();
         let out = &mut |bytes| self.output(Output::Send { to, bytes });
         if head.fragments((frame, seed), message, out).is_none() {

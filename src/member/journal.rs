@@ -7,11 +7,11 @@
 #[cfg(feature = "alloc")]
 mod draft;
 
-#[cfg(feature = "alloc")]
-use super::buffers::bytes_in;
+use super::buffers::Encoding;
 #[cfg(not(feature = "alloc"))]
 use super::buffers::length_of;
-use super::buffers::{Encoding, USUAL};
+#[cfg(feature = "alloc")]
+use super::buffers::{Buffer, USUAL};
 use super::mode::{Context, FIRST_FORMAT, FORMAT, Own};
 use super::records::{Found, Kind, Seal};
 use super::sum::Sum;
@@ -50,9 +50,12 @@ struct Sync {
 pub(super) struct Journal {
     file: usize,
     format: u8,
-    /// The bytes that the host has not got yet; and the checksum and the length of the file with them.
+    /// The bytes that the host has not got yet.
     buffer: Bytes,
+    /// The sum of the file and of so many of those bytes.
     sum: Sum,
+    summed: usize,
+    /// The length of the file with all of them.
     length: usize,
     /// The length at the last seal, and that at which the next image is due.
     sealed_length: usize,
@@ -84,6 +87,7 @@ impl Journal {
             format: FIRST_FORMAT,
             buffer: Bytes::new(),
             sum: Sum::NEW,
+            summed: 0,
             length: 0,
             sealed_length: 0,
             longest: 0,
@@ -126,6 +130,14 @@ impl Journal {
         false
     }
 
+    /// The checksum of the file, with the bytes that the host has not got yet.
+    #[inline]
+    fn checksum(&mut self) -> u64 {
+        self.sum.add(self.buffer.get(self.summed..).unwrap_or_default());
+        self.summed = self.buffer.len();
+        self.sum.value
+    }
+
     /// Whether the present step has written a record.
     pub(super) const fn has_records(&self) -> bool {
         self.length > self.sealed_length
@@ -145,23 +157,25 @@ fn head_of(kind: Kind, length: usize) -> [u8; 5] {
 
 /// Appends to the present file.
 impl Sink for Context<'_> {
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
-        if self.journal.buffer.is_empty() {
-            self.journal.buffer.reserve(bytes.len().saturating_add(USUAL));
-        }
+        self.journal.length = self.journal.length.saturating_add(bytes.len());
+        self.journal.buffer.extend(bytes).or_else(|_| self.put_in_parts(bytes))
+    }
+}
+
+impl Context<'_> {
+    #[inline(never)]
+    fn put_in_parts(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
         for part in bytes.chunks(FRAME) {
             if self.journal.buffer.extend(part).is_err() {
                 self.flush();
                 self.journal.buffer.put(part)?;
             }
         }
-        self.journal.length = self.journal.length.saturating_add(bytes.len());
-        self.journal.sum.add(bytes);
         Ok(())
     }
-}
 
-impl Context<'_> {
     /// Writes a record, and returns the number of the seal that will cover it.
     pub(super) fn record(&mut self, kind: Kind, content: Encoding<'_>) -> u64 {
         self.record_with(kind, content, &[])
@@ -170,17 +184,23 @@ impl Context<'_> {
     /// The same for a record that ends with long bytes, which are not copied first.
     #[cfg(feature = "alloc")]
     pub(super) fn record_with(&mut self, kind: Kind, content: Encoding<'_>, rest: &[u8]) -> u64 {
-        let whole: Encoding<'_> = encoding!(head_of(kind, 0); |sink| content(sink));
-        let mut bytes = bytes_in(&mut self.buffers.record, usize::MAX, whole).unwrap_or_default();
-        if let Some((head, content)) = bytes.split_first_chunk_mut() {
+        let start = self.journal.buffer.len();
+        let mut buffer = Buffer(take(&mut self.journal.buffer).into_vec());
+        buffer.0.reserve(USUAL);
+        // These sinks take any number of bytes.
+        let _ = buffer.put(&head_of(kind, 0)).and(content(&mut buffer));
+        let Buffer(mut bytes) = buffer;
+        let record = bytes.get_mut(start..).unwrap_or_default();
+        self.journal.length = self.journal.length.saturating_add(record.len());
+        if let Some((head, content)) = record.split_first_chunk_mut() {
             *head = head_of(kind, content.len().saturating_add(rest.len()));
         }
-        // This sink takes any number of bytes.
-        let _ = self.put(&bytes);
-        if !rest.is_empty() {
-            let _ = self.put(rest);
+        let too_long = (bytes.len() > FRAME).then(|| bytes.split_off(start));
+        self.journal.buffer = Bytes::from_vec(bytes).unwrap_or_default();
+        if let Some(record) = too_long {
+            let _ = self.put_in_parts(&record);
         }
-        self.buffers.record.keep(&mut bytes);
+        let _ = self.put(rest);
         self.journal.sealed.saturating_add(1)
     }
 
@@ -192,18 +212,20 @@ impl Context<'_> {
     }
 
     fn flush(&mut self) {
+        self.journal.checksum();
+        self.journal.summed = 0;
         let file = self.journal.file;
         let bytes = take(&mut self.journal.buffer);
         self.journal.buffer = self.lend(Output::Append { file, bytes }).take();
     }
 
     fn seal(&mut self) {
-        let Journal { sealed, durable, sum, .. } = *self.journal;
+        let Journal { sealed, durable, .. } = *self.journal;
         let seal = Seal {
             salt: self.own.run.incarnation.number(),
             number: sealed.saturating_add(1),
             durable: durable.unwrap_or(0),
-            checksum: sum.value,
+            checksum: self.journal.checksum(),
         };
         self.record_seal(seal);
         self.journal.sealed = seal.number;
@@ -220,6 +242,7 @@ impl Context<'_> {
     }
 
     /// Takes the end of a sync, and returns what it has made durable.
+    #[cfg_attr(feature = "alloc", inline)]
     pub(super) fn confirm(&mut self, receipt: Receipt) -> Option<Written> {
         let Sync { number, written, .. } = self.take_sync(receipt)?;
         if self.journal.image.take_if(|it| *it <= number).is_some() {
@@ -273,7 +296,7 @@ impl Context<'_> {
         let number = self.record(Kind::Head, encoding!(head));
         if self.journal.format == FORMAT {
             let salt = self.own.run.incarnation.number();
-            let checksum = self.journal.sum.value;
+            let checksum = self.journal.checksum();
             let seal = Seal { salt, number: Seal::SWITCH, durable: 0, checksum };
             self.journal.sum.switch();
             self.record_seal(seal);
@@ -306,6 +329,7 @@ impl Context<'_> {
         self.journal.is_closing = self.journal.is_syncing();
     }
 
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn begin_sync(&mut self) {
         let it = &mut *self.journal;
         if it.syncing.is_none() && !it.is_durable(it.sealed) {

@@ -180,12 +180,14 @@ pub(super) fn encode_body<S: State>(
 }
 
 /// Reads the entries in that, and returns its chunk.
+#[cfg_attr(feature = "alloc", inline)]
 pub(super) fn decode_body<'a>(
     header: &Header,
     bytes: &'a [u8],
     entries: &mut Entries,
 ) -> Result<&'a [u8], Malformed> {
     match header.message {
+        _ if bytes.is_empty() => Ok(bytes),
         Message::Chunk { .. } => Ok(bytes),
         _ => read_entries(bytes, entries).map(|()| &[][..]),
     }

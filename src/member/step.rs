@@ -6,6 +6,7 @@ use super::founding::{self, Founding};
 use super::frames::{Fragment, Head};
 use super::journal::Journal;
 use super::mode::{Context, Own, Run};
+use super::proposals::Proposals;
 use super::serve::serve;
 use super::{Input, Member, Mode, Output, Status, Stop, effects};
 use crate::codec::{Codec, Malformed};
@@ -135,21 +136,9 @@ impl<M: Mode> Member<M> {
         self.now = cx.now.mono;
         founding.settle(cx);
         if cx.journal.is_open() && mode.why_unusable().is_none() {
-            if cx.is_due(disk_deadline(mode, cx.journal, cx.own)) {
-                step_down(mode, cx);
-            }
-            if founding.has_begun() {
-                mode.settle(cx);
-            }
-            proposals.send(mode, cx);
-            if cx.submit(mode) && founding.has_begun() {
-                mode.settle(cx);
-            }
-            #[cfg(feature = "alloc")]
-            cx.tell_commits(mode);
+            settle(mode, founding, proposals, cx);
             #[cfg(feature = "alloc")]
             self.background.follow(mode, cx);
-            cx.watch_wall_clock(mode);
         }
         // The replica's log may be ahead of such a state, and what the step has concluded from both is wrong. So it ends like a crash.
         let unusable = mode.why_unusable().or(cx.waiting.trials.why_unusable());
@@ -173,7 +162,9 @@ impl<M: Mode> Member<M> {
             cx.end_draft(|cx| write_image(mode, founding, cx));
         }
         cx.finish(|cx| write_image(mode, founding, cx));
-        report_status(mode, founding, status, unusable, cx);
+        if !matches!(*status, Status::Running) || cx.has_halted || !runs(mode, founding) {
+            report_status(mode, founding, status, unusable, cx);
+        }
         Ok(())
     }
 }
@@ -183,8 +174,36 @@ fn write_image(mode: &mut impl Mode, founding: &Founding, cx: &mut Context<'_>) 
     mode.image(cx);
 }
 
-/// Tells the host if the step has changed the status.
+/// Does what is due or has become possible.
+#[inline(always)]
+fn settle(
+    mode: &mut impl Mode,
+    founding: &Founding,
+    proposals: &mut Proposals,
+    cx: &mut Context<'_>,
+) {
+    if cx.is_due(disk_deadline(mode, cx.journal, cx.own)) {
+        step_down(mode, cx);
+    }
+    if founding.has_begun() {
+        mode.settle(cx);
+    }
+    proposals.send(mode, cx);
+    if cx.submit(mode) && founding.has_begun() {
+        mode.settle(cx);
+    }
+    #[cfg(feature = "alloc")]
+    cx.tell_commits(mode);
+    cx.watch_wall_clock(mode);
+}
+
 #[inline]
+fn runs(mode: &impl Mode, founding: &Founding) -> bool {
+    founding.has_begun() && matches!(mode.status(), Status::Running) && !mode.is_outdated()
+}
+
+/// Tells the host if the step has changed the status.
+#[inline(never)]
 fn report_status(
     mode: &impl Mode,
     founding: &mut Founding,

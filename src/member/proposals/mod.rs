@@ -77,7 +77,7 @@ impl Proposals {
     }
 
     /// Gives the leader the proposals that are due.
-    #[inline]
+    #[inline(always)]
     pub(super) fn send(&mut self, mode: &mut impl Mode, cx: &mut Context<'_>) {
         if let Some(proposer) = self.proposer() {
             proposer.send(mode, cx);

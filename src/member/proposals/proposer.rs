@@ -127,12 +127,16 @@ impl Proposer {
         Some(Offer { session, unopened_at, oldest: self.queue.oldest(), first: self.next })
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn send(&mut self, mode: &mut impl Mode, cx: &mut Context<'_>) {
         self.is_due = false;
-        if self.queue.is_empty() {
-            return;
+        if !self.queue.is_empty() {
+            self.send_queued(mode, cx);
         }
+    }
+
+    #[inline]
+    fn send_queued(&mut self, mode: &mut impl Mode, cx: &mut Context<'_>) {
         let raft = mode.replica().raft();
         let leads = raft.leads();
         // A program with rules 7 takes no offer.

@@ -67,6 +67,8 @@ pub struct Raft<S: State> {
     changed_after: u64,
     /// The last change of the roster that this member has proposed.
     last_change: EntryId,
+    /// Whether this member has seen all founders in the roster. Every later member begins there.
+    lists_founders: bool,
     /// The last entry that was [stored as committed](Self::store_commit). Images keep it until the log begins there.
     committed: EntryId,
     /// The nodes that the host wants removed.
@@ -150,6 +152,11 @@ impl<S: State> Raft<S> {
         let (mut written, as_of) = (self.replica.raft().log().last().index, self.book.page.as_of);
         let applied = self.replica.applied().entry.index;
         self.replica.step(cx.now, input, &mut Collect(&mut outputs, |it| cx.event(it)))?;
+        if outputs.is_empty() && self.replica.raft().leads() {
+            // Nothing has changed that the book or the gate follows.
+            cx.buffers.of_replica.keep(&mut outputs);
+            return Ok(());
+        }
         let changes_members = outputs.iter().any(|it| match it {
             Output::Persist { write, .. } => {
                 gate::changes_members(&self.replica, write, &mut written)
@@ -291,7 +298,7 @@ impl<S: State> Raft<S> {
         Ok(())
     }
 
-    #[inline]
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn hear_member<'a>(
         &mut self,
         from: Slot,
@@ -447,7 +454,9 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
             while self.replica.take_wish_to_send() {
                 let _ = self.step(Input::Tick, cx);
             }
-            self.enter_founders(cx);
+            if !self.lists_founders && self.replica.raft().leads() {
+                self.enter_founders(cx);
+            }
             if !self.agreement.is_settled(self.replica.state().edition()) {
                 self.follow_agreement(cx);
             }

@@ -94,6 +94,7 @@ impl<S: State> Raft<S> {
             answers: Map::new(),
             changed_after: 0,
             last_change: EntryId::ZERO,
+            lists_founders: false,
             committed: EntryId::ZERO,
             removals: List::new(),
             successions: List::new(),

@@ -102,12 +102,14 @@ impl<S: State> Raft<S> {
     }
 
     /// The leader enters each founder with the incarnation that its gate remembers, so that members which join later know it too.
+    #[inline(never)]
     pub(super) fn enter_founders(&mut self, cx: &mut Context<'_>) {
         if !self.may_change_roster() {
             return;
         }
         let listed: Members = self.replica.roster().members().map(|it| it.0).collect();
         if self.replica.raft().configuration().members().minus(listed).is_empty() {
+            self.lists_founders = true;
             return;
         }
         if let Some((slot, id)) = self.gate.unlisted_founder(&self.book, |it| listed.contains(it)) {
