@@ -4,7 +4,7 @@
 #   tests/figures.sh
 #
 # It needs root, 16 GB of disk, a machine that does nothing else, and Debian's valgrind, linux-perf, qemu-system-arm, etcd-server,
-# nats-server and libnats-dev. A benchmark exits with 1 if it misses an aim, so the script goes on, and lists these commands at its end.
+# nats-server and libnats-dev. A benchmark exits with 1 if it misses an aim or has become worse, so the script goes on, and lists these commands at its end.
 set -u
 cd "$(dirname "$0")/.."
 for it in valgrind perf qemu-system-arm etcd nats-server; do

@@ -15,6 +15,7 @@
 //! | parts of documents that merge | `reconcile/exchange.rs` |
 //! | requests for admission | `member/{raft,hybrid}/admission.rs`, `council/member/joining.rs` |
 //! | clients' requests | `client`, `member/client` |
+//! | a follower's proposals | `member/proposals` |
 //! | commands that enter a leader's log | `member/waiting.rs` |
 //!
 //! Heartbeats, and short questions about founding, the rules, the time and documents, keep a fixed interval.

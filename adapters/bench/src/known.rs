@@ -1,12 +1,12 @@
 //! A file with the known figures, so that a change that makes one worse is noticed.
 
-use crate::row::{Better, Row};
+use crate::row::Row;
 use crate::targets;
 use std::collections::BTreeMap;
 use std::fs;
 
-/// How much worse a figure may be than the known one. Another version of the compiler changes that much.
-const MARGIN: f64 = 1.05;
+/// The file of the repository.
+pub(crate) const USUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/known.txt");
 
 /// The known figures by the names of their rows.
 #[derive(Default)]
@@ -42,15 +42,17 @@ impl Known {
         fs::write(path, lines.collect::<String>()).map_err(|error| format!("{path}: {error}"))
     }
 
-    /// Why a row is worse than it is known to be.
-    pub(crate) fn objection(&self, row: &Row) -> Option<String> {
-        let name = name(row);
-        match self.0.get(&name) {
-            _ if !row.is_gate => None,
-            None => Some(format!("{name}: no figure is known; record one")),
-            Some(known) if row.better == Better::Less && row.ours <= MARGIN * known => None,
-            Some(known) if row.better == Better::More && MARGIN * row.ours >= *known => None,
-            Some(known) => Some(format!("{name}: {}, and {known} is known", row.ours)),
-        }
+    /// The row with its known figure.
+    pub(crate) fn complete(&self, row: Row) -> Row {
+        Row { known: self.0.get(&name(&row)).copied().filter(|_| row.is_gate), ..row }
+    }
+}
+
+/// Why a [complete](Known::complete) row fails the run.
+pub(crate) fn objection(row: &Row) -> Option<String> {
+    match row.known {
+        _ if !row.is_gate || row.holds() == Some(true) => None,
+        None => Some(format!("{}: no figure is known; record one", name(row))),
+        Some(known) => Some(format!("{}: {}, and {known} is known", name(row), row.ours)),
     }
 }

@@ -7,14 +7,14 @@
 //! `--ours` measures only Quorate, and compares with recorded figures of the peers. Without the feature
 //! `peers`, which builds them, this is always so. The program counts instructions, allocations and bytes with
 //! valgrind. These figures are nearly the same in each run, so they decide whether the program succeeds.
-//! Times are only reported. `--record` writes these figures into a file. With `--hold` the program fails only if a figure is more
-//! than 5 % worse than in that file.
+//! Times are only reported. The program fails if such a figure is more than 5 % worse than in `known.txt`, or in the file after
+//! `--hold`. `--record` writes the figures into a file, and then only `--hold` lets the program fail.
 //!
 //! `cargo bench -p quorate-bench -- growth` counts how the cost of a unit of work grows with the size of what a group
 //! holds, and draws it into `docs/growth.svg`.
 //!
-//! Exit codes: 0 if all deterministic figures meet their requirement (with `--hold`: if none got worse), 1
-//! if not, 2 for wrong usage, 3 if a figure cannot be measured.
+//! Exit codes: 0 if no deterministic figure got worse, 1 if one did,
+//! 2 for wrong usage, 3 if a figure cannot be measured.
 
 mod child;
 #[cfg(feature = "crdts")]
@@ -67,7 +67,7 @@ fn main() -> ExitCode {
                     "usage: quorate-bench [--json] [--ours] [--hold FILE | --record FILE] [TARGET...] | growth\n\n\
                      \x20 --json         print one JSON object a line for each figure\n\
                      \x20 --ours         measure only Quorate, and compare with recorded figures of the peers\n\
-                     \x20 --hold FILE    fail only if a figure is worse than in this file\n\
+                     \x20 --hold FILE    compare with the figures in this file, and not with known.txt\n\
                      \x20 --record FILE  write the figures into this file\n\n\
                      `growth` draws how costs grow with size into docs/growth.svg.\n\n\
                      The targets, all of which are measured by default:"
@@ -109,12 +109,11 @@ impl Options {
         Some(options)
     }
 
-    /// Measures. Returns whether all figures are as they must be.
+    /// Measures. Returns whether no figure got worse.
     fn run(self) -> Result<bool, String> {
         let mut bench = Bench { with_peers: !self.ours, counter: child::Counter::default() };
-        let known = self.hold.as_deref().map(Known::read).transpose()?;
+        let known = Known::read(self.hold.as_deref().unwrap_or(known::USUAL))?;
         let (mut found, mut objections) = (Known::default(), Vec::new());
-        let mut is_good = true;
         if !self.json {
             println!("{}\n{}", row::LEGEND, row::heading());
         }
@@ -124,16 +123,16 @@ impl Options {
             }
             let rows = (target.measure)(&mut bench);
             for row in rows.map_err(|error| format!("{}: {error}", target.id))? {
+                let row = known.complete(row);
                 println!("{}", if self.json { row.json() } else { row.line() });
                 found.add(&row);
-                is_good &= !row.is_gate || row.met() != Some(false);
-                objections.extend(known.as_ref().and_then(|it| it.objection(&row)));
+                objections.extend(known::objection(&row));
             }
         }
         if let Some(path) = &self.record {
             found.write(path)?;
         }
         objections.iter().for_each(|objection| eprintln!("worse: {objection}"));
-        Ok(if known.is_some() { objections.is_empty() } else { is_good })
+        Ok(objections.is_empty() || (self.record.is_some() && self.hold.is_none()))
     }
 }

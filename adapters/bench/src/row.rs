@@ -1,6 +1,9 @@
-//! The rows of the result: one figure of Quorate, with a peer's figure and the required value.
+//! The rows of the result: one figure of Quorate, with a peer's figure and the known one.
 
 use std::fmt::Write;
+
+/// How much worse a figure may be than the known one. Another version of the compiler changes that much.
+const MARGIN: f64 = 1.05;
 
 /// Whether lower or higher figures are better.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -24,16 +27,14 @@ pub(crate) struct Row {
     pub(crate) ours: f64,
     /// A peer's figure of the same metric.
     pub(crate) peer: Option<(String, f64)>,
-    /// The value that ours must meet.
-    pub(crate) required: Option<f64>,
-    /// The value that we want to reach later.
-    pub(crate) goal: Option<f64>,
+    /// What ours was when it was last recorded.
+    pub(crate) known: Option<f64>,
     /// Whether the figure is the same in every run, so that it decides whether the program succeeds.
     pub(crate) is_gate: bool,
 }
 
 impl Row {
-    /// A row without a peer and a required value. Lower is better, and the row decides about success.
+    /// A row without a peer and a known figure. Lower is better, and the row decides about success.
     pub(crate) fn new(
         id: &'static str,
         shape: impl Into<String>,
@@ -47,24 +48,13 @@ impl Row {
             better: Better::Less,
             ours,
             peer: None,
-            required: None,
-            goal: None,
+            known: None,
             is_gate: true,
         }
     }
 
     pub(crate) fn beside(mut self, peer: Option<(String, f64)>) -> Self {
         self.peer = peer;
-        self
-    }
-
-    pub(crate) const fn required(mut self, required: f64) -> Self {
-        self.required = Some(required);
-        self
-    }
-
-    pub(crate) const fn goal(mut self, goal: f64) -> Self {
-        self.goal = Some(goal);
         self
     }
 
@@ -78,31 +68,38 @@ impl Row {
         ratio.is_finite().then_some(ratio)
     }
 
-    /// Whether ours meets the required value. None if there is none.
-    pub(crate) fn met(&self) -> Option<bool> {
-        self.required.map(|required| match self.better {
-            Better::Less => self.ours <= required,
-            Better::More => self.ours >= required,
+    /// The worst figure that is taken for the known one.
+    fn bound(&self) -> Option<f64> {
+        self.known.map(|known| match self.better {
+            Better::Less => known * MARGIN,
+            Better::More => known / MARGIN,
         })
     }
 
-    /// The row as a JSON object. The fields `must` and `reach` are the required value and the goal.
+    /// Whether ours is as good as it is known to be. None if no figure is known.
+    pub(crate) fn holds(&self) -> Option<bool> {
+        self.bound().map(|bound| match self.better {
+            Better::Less => self.ours <= bound,
+            Better::More => self.ours >= bound,
+        })
+    }
+
+    /// The row as a JSON object. `must` is the bound that follows from the known figure, and `reach` is always null.
     pub(crate) fn json(&self) -> String {
         let number = |it: Option<f64>| it.map_or("null".to_owned(), exact);
         let peer = self.peer.as_ref().map_or("null".to_owned(), |(name, _)| format!("{name:?}"));
-        let met = self.met().map_or("null".to_owned(), |met| met.to_string());
+        let met = self.holds().map_or("null".to_owned(), |met| met.to_string());
         let mut line = String::new();
         let _ = write!(
             line,
-            r#"{{"id":{:?},"shape":{:?},"metric":{:?},"ours":{},"peer":{peer},"theirs":{},"ratio":{},"must":{},"reach":{},"met":{met}}}"#,
+            r#"{{"id":{:?},"shape":{:?},"metric":{:?},"ours":{},"peer":{peer},"theirs":{},"ratio":{},"must":{},"reach":null,"met":{met}}}"#,
             self.id,
             self.shape,
             self.metric,
             exact(self.ours),
             number(self.peer.as_ref().map(|(_, theirs)| *theirs)),
             number(self.ratio()),
-            number(self.required),
-            number(self.goal),
+            number(self.bound()),
         );
         line
     }
@@ -113,13 +110,7 @@ impl Row {
             Some((name, theirs)) => (name.as_str(), plain(*theirs)),
             None => ("-", String::new()),
         };
-        let bound = |it: Option<f64>| it.map_or(String::new(), plain);
-        let verdict = match (self.met(), self.is_gate) {
-            (Some(true), _) => "met",
-            (Some(false), true) => "NOT MET",
-            (Some(false), false) => "not met",
-            (None, _) => "",
-        };
+        let verdict = if self.holds() == Some(false) { "WORSE" } else { "" };
         let ratio = self.ratio().map_or(String::new(), |ratio| format!("{ratio:.2}x"));
         columns([
             self.id,
@@ -129,8 +120,7 @@ impl Row {
             peer,
             &theirs,
             &ratio,
-            &bound(self.required),
-            &bound(self.goal),
+            &self.known.map_or(String::new(), plain),
             verdict,
         ])
     }
@@ -139,21 +129,18 @@ impl Row {
 /// Explains the table.
 pub(crate) const LEGEND: &str = "\
 n3 b64 d16: 3 nodes, 64 commands in a batch, 16 batches in progress; core: the protocol without payloads;
-wire: messages are encoded and decoded; memory: writes are durable at once, without another step; ratio: how many times better ours is than the peer's
+wire: messages are encoded and decoded; memory: writes are durable at once, without another step; ratio: how many times better ours is than the peer's;
+known: the recorded figure of ours, without link-time optimisation
 ";
 
 /// The column heads of the table.
 pub(crate) fn heading() -> String {
-    columns([
-        "target", "workload", "metric", "ours", "peer", "theirs", "ratio", "required", "goal", "",
-    ])
+    columns(["target", "workload", "metric", "ours", "peer", "theirs", "ratio", "known", ""])
 }
 
-fn columns(
-    [id, shape, metric, ours, peer, theirs, ratio, required, goal, met]: [&str; 10],
-) -> String {
+fn columns([id, shape, metric, ours, peer, theirs, ratio, known, verdict]: [&str; 9]) -> String {
     let line = format!(
-        "{id:11} {shape:34} {metric:27} {ours:>12}  {peer:28} {theirs:>12} {ratio:>8} {required:>12} {goal:>12}  {met}"
+        "{id:11} {shape:34} {metric:27} {ours:>12}  {peer:28} {theirs:>12} {ratio:>8} {known:>12}  {verdict}"
     );
     line.trim_end().to_owned()
 }

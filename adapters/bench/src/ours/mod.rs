@@ -9,6 +9,7 @@ mod command;
 mod core;
 pub(crate) mod gossip;
 mod log;
+mod member;
 pub(crate) mod merge;
 mod network;
 mod node;
@@ -37,6 +38,8 @@ pub(crate) fn run(words: &[&str], units: u64) -> Option<Measured> {
             match kind {
                 "core" => Some(core::run(shape, options, grown, units)),
                 "log" if grown == 0 => Some(log::run(shape, options, units)),
+                "member" => Some(member::run(shape, grown, units)),
+                "hybrid-member" => Some(member::run_hybrid(shape, grown, units)),
                 "replica" => Some(replica::run(shape, options, shape.batch, false, grown, units)),
                 "wire" => Some(replica::run(shape, options, shape.batch, true, grown, units)),
                 "wire-liars" => Some(replica::run_among_liars(shape, units)),

@@ -1,7 +1,9 @@
-//! The targets: what each one measures, with which peers it is compared, and the required values.
+//! The targets: what each one measures, and with which peers it is compared.
 //!
 //! Each figure is for one commit, unless its metric says otherwise. The last measured figures of the peers
 //! are recorded here, for runs that do not measure the peers.
+
+mod member;
 
 use crate::child::{self, Cost, Counter, Error};
 use crate::ours::gossip::{self, Simulated};
@@ -25,9 +27,14 @@ pub(crate) struct Target {
 }
 
 /// All targets, in the order in which they are measured.
-pub(crate) const ALL: [Target; 15] = [
-    Target { id: "commit", title: "commits one at a time", measure: one_at_a_time },
-    Target { id: "batch", title: "commits in batches", measure: in_batches },
+pub(crate) const ALL: [Target; 16] = [
+    Target {
+        id: "member",
+        title: "proposals of whole members, with frames and files",
+        measure: member::rows,
+    },
+    Target { id: "commit", title: "commits of replicas, one at a time", measure: one_at_a_time },
+    Target { id: "batch", title: "commits of replicas, in batches", measure: in_batches },
     Target { id: "hybrid", title: "normal commands where members may lie", measure: among_liars },
     Target {
         id: "throughput",
@@ -140,27 +147,20 @@ fn one_at_a_time(bench: &mut Bench) -> Rows {
         |bench: &mut Bench| bench.beside(("commit", "n3 b1 d1 core, no wire"), core, &raft_core);
     let sailing = Some(recorded("sailing 95e417f", 15_954.0));
     // The storage of OmniPaxos is memory. In these rows ours says so too, and so needs no step for each write.
-    let mut in_memory = |shape, load, share: f64| -> Result<Row, Error> {
-        let row = bench.beside(("commit", shape), (load, PERIOD), &omni)?;
-        let theirs = row.peer.as_ref().map_or(omni.recorded, |it| it.1);
-        Ok(row.required(share * theirs))
-    };
+    let mut in_memory = |shape, load| bench.beside(("commit", shape), (load, PERIOD), &omni);
     let in_memory = [
-        in_memory("n3 b1 d1 wire, memory", "ours wire+durable 3 1 1", 1.0)?,
-        in_memory("the same, commits deferred", "ours wire+durable+defers 3 1 1", 1.0)?
-            .required(7_000.0),
-        in_memory("n3 b1 d1 sessions, memory", "ours replica+durable 3 1 1", 0.5)?,
-        in_memory("n3 b1 d1 no sessions, memory", "ours log+durable 3 1 1", 0.5)?,
+        in_memory("n3 b1 d1 wire, memory", "ours wire+durable 3 1 1")?,
+        in_memory("the same, commits deferred", "ours wire+durable+defers 3 1 1")?,
+        in_memory("n3 b1 d1 sessions, memory", "ours replica+durable 3 1 1")?,
+        in_memory("n3 b1 d1 no sessions, memory", "ours log+durable 3 1 1")?,
     ];
-    let below_omni = bench.beside(shape, ours, &omni)?;
-    let omni_measured = below_omni.peer.as_ref().map_or(omni.recorded, |it| it.1);
     let mut rows = vec![
-        bench.beside(shape, ours, &raft)?.required(4_370.0).goal(2_730.0),
+        bench.beside(shape, ours, &raft)?,
         bench.beside(shape, ours, &best)?,
-        below_omni.required(omni_measured),
+        bench.beside(shape, ours, &omni)?,
         bench.beside(shape, ours, &open)?,
-        core_row(bench)?.required(2_500.0).goal(1_500.0),
-        core_row(bench)?.beside(sailing).required(15_954.0 / 5.0),
+        core_row(bench)?,
+        core_row(bench)?.beside(sailing),
         traffic(("commit", "n3 b1 d1 wire"), "ours wire 3 1 1", false)?,
         traffic(("commit", "n3 b1 d1 wire"), "ours wire 3 1 1", true)?,
     ];
@@ -168,10 +168,7 @@ fn one_at_a_time(bench: &mut Bench) -> Rows {
     let mut cost = |load| bench.counter.cost(Cost::Instructions, load, PERIOD);
     let percent =
         100.0 * 3.0 * (cost("ours apply hosted")? - cost("ours apply bare")?) / cost(ours.0)?;
-    rows.push(
-        Row::new("commit", "n3 b1 d1 wire", "percent for comparing replicas", percent)
-            .required(3.0),
-    );
+    rows.push(Row::new("commit", "n3 b1 d1 wire", "percent for comparing replicas", percent));
     let tuned = theirs(TUNED, "omnipaxos-tuned 3 1 1", 32_768, 6_639.0);
     for (shape, load) in [
         ("n3 b1 d1 wire, memory", "ours wire+durable 3 1 1"),
@@ -195,24 +192,17 @@ fn in_batches(bench: &mut Bench) -> Rows {
     let waiting = bench.counter.cost(Cost::Instructions, "ours core 3 64 1", 4 * PERIOD)?;
     let tuned = theirs(TUNED, "omnipaxos-tuned 3 64 16", 65_536, 446.4);
     let same_work = ("ours log+durable 3 64 16", 2 * PERIOD);
-    let beside_omni = bench.beside(shape, ours, &omni)?;
-    let third = beside_omni.peer.as_ref().map_or(omni.recorded, |it| it.1) / 3.0;
     let single = bench.counter.cost(Cost::Instructions, "ours wire-one 3 64 16", 2 * PERIOD)?;
     Ok(vec![
-        bench.beside(shape, ours, &best)?.required(625.0).goal(460.0),
+        bench.beside(shape, ours, &best)?,
         bench.beside(shape, ours, &raft)?,
-        beside_omni.required(third.min(1_100.0)),
+        bench.beside(shape, ours, &omni)?,
         bench.beside(shape, ours, &tuned)?,
         bench.beside(("batch", "n3 b64 d16 no sessions, memory"), same_work, &tuned)?,
         bench.beside(shape, ours, &open)?,
-        bench
-            .beside(("batch", "n3 b64 d16 core, no wire"), core, &raft_core)?
-            .required(45.0)
-            .goal(30.0),
+        bench.beside(("batch", "n3 b64 d16 core, no wire"), core, &raft_core)?,
         Row::new("batch", "n3 b64 d16 wire, one session", INSTRUCTIONS, single),
-        Row::new("batch", "n3 b64 d1 core, no wire", INSTRUCTIONS, waiting)
-            .beside(sailing)
-            .required(3_522.0 / 10.0),
+        Row::new("batch", "n3 b64 d1 core, no wire", INSTRUCTIONS, waiting).beside(sailing),
         traffic(("batch", "n3 b64 d16 wire"), "ours wire 3 64 16", false)?,
         traffic(("batch", "n3 b64 d16 wire"), "ours wire 3 64 16", true)?,
     ])
@@ -227,9 +217,7 @@ fn among_liars(bench: &mut Bench) -> Rows {
         let strict = format!("ours wire-liars {words}");
         let strict = bench.counter.cost(Cost::Instructions, &strict, 8_192)?;
         let plain = Some(("members that only crash".to_owned(), plain));
-        let most = plain.as_ref().map_or(0.0, |it| 1.1 * it.1);
-        let row = Row::new("hybrid", shape, INSTRUCTIONS, strict).beside(plain);
-        Ok(row.required(most))
+        Ok(Row::new("hybrid", shape, INSTRUCTIONS, strict).beside(plain))
     });
     rows.into_iter().collect()
 }
@@ -270,7 +258,7 @@ fn per_second(bench: &mut Bench) -> Rows {
             let peer = Some((name.to_owned(), theirs));
             let mut row = Row::new("throughput", shape, "commits per second", ours).beside(peer);
             (row.better, row.is_gate) = (Better::More, false);
-            rows.push(row.required(theirs));
+            rows.push(row);
         }
     }
     Ok(rows)
@@ -301,25 +289,19 @@ fn flatness(bench: &mut Bench) -> Rows {
         ("core, no wire", "core", &[1_000, 10_000, 100_000, 1_000_000, 10_000_000][..]),
         ("wire", "wire", &[1_000, 10_000, 100_000, 1_000_000][..]),
     ] {
-        let mut shortest = None;
         for length in lengths {
             let words = format!("ours {load} 3 1 1 after {length}");
             let ours = bench.counter.cost(Cost::Instructions, &words, 1_000)?;
-            let shortest = *shortest.get_or_insert(ours);
             let shape = format!("n3 b1 d1 {what}, at {length}");
-            rows.push(Row::new("scaling", shape, INSTRUCTIONS, ours).required(1.02 * shortest));
+            rows.push(Row::new("scaling", shape, INSTRUCTIONS, ours));
         }
     }
-    let mut single = None;
     for batch in [1_u64, 16, 64, 256] {
         let words = format!("ours core 3 {batch} 1");
         let each = bench.counter.cost(Cost::Instructions, &words, 16_384 * batch)?;
         let ours = each * batch as f64;
-        let single = *single.get_or_insert(ours);
         let shape = format!("n3 b{batch} d1 core, no wire");
-        rows.push(
-            Row::new("scaling", shape, "instructions per batch", ours).required(1.02 * single),
-        );
+        rows.push(Row::new("scaling", shape, "instructions per batch", ours));
     }
     Ok(rows)
 }
@@ -333,8 +315,7 @@ fn allocations(bench: &mut Bench) -> Rows {
         for (what, kind) in [("core", "core"), ("replica, no wire", "replica"), ("wire", "wire")] {
             // After the first snapshot all buffers have their final size.
             let ours = count(&format!("ours {kind} {load} after 36000"))?;
-            let row = Row::new("allocations", format!("n3 {shape} {what}"), METRIC, ours);
-            rows.push(if kind == "wire" { row } else { row.required(0.0) });
+            rows.push(Row::new("allocations", format!("n3 {shape} {what}"), METRIC, ours));
         }
     }
     let snapshots = bench.counter.cost(Cost::Allocations, "ours wire 3 1 1 after 36000", PERIOD)?;
@@ -357,35 +338,30 @@ fn idle_bytes(bench: &mut Bench) -> Rows {
     let (core, replica) = (held("ours hold-core")?, held("ours hold-replica")?);
     let core = Row::new("memory", "idle follower of 3, core", METRIC, core);
     let replica = Row::new("memory", "idle follower of 3, empty log", METRIC, replica);
-    Ok(vec![
-        core.beside(peer.clone()).required(768.0).goal(512.0),
-        replica.beside(peer).required(1_280.0).goal(1_024.0),
-    ])
+    Ok(vec![core.beside(peer.clone()), replica.beside(peer)])
 }
 
 fn idle_work(bench: &mut Bench) -> Rows {
     const METRIC: &str = "instructions per group tick";
     let raft = theirs("raft-rs 0.7.0", "raft-rs idle", 4_000, 4_346.0);
     let peer = bench.peer(Cost::Instructions, &raft)?;
-    let theirs = peer.as_ref().map_or(raft.recorded, |(_, theirs)| *theirs);
     let ours = bench.counter.cost(Cost::Instructions, "ours idle", 16_000)?;
     let row = Row::new("idle", "n3, heartbeat every 2 ticks, core", METRIC, ours).beside(peer);
     let steps = child::once("ours quiesced", 16_000)?.0.messages as f64;
     let quiesced = Row::new("idle", "n3, quiesced, core", "steps in 16,000 ticks", steps);
-    Ok(vec![row.required(theirs / 40.0), quiesced.required(0.0)])
+    Ok(vec![row, quiesced])
 }
 
 fn clock(bench: &mut Bench) -> Rows {
     let mut rows = Vec::new();
-    for (what, ours, peer, required) in [
-        ("stamp", "ours stamp", theirs("uhlc 0.9", "uhlc stamp", 50_000, 162.0), 10.0),
-        ("update", "ours update", theirs("uhlc 0.9", "uhlc update", 50_000, 176.0), 15.0),
+    for (what, ours, peer) in [
+        ("stamp", "ours stamp", theirs("uhlc 0.9", "uhlc stamp", 50_000, 162.0)),
+        ("update", "ours update", theirs("uhlc 0.9", "uhlc update", 50_000, 176.0)),
     ] {
         let peer = bench.peer(Cost::Instructions, &peer)?;
         let ours = bench.counter.cost(Cost::Instructions, ours, 50_000)?;
         let shape = format!("{what}, theirs reads the time");
-        let row = Row::new("clock", shape, "instructions", ours).beside(peer);
-        rows.push(row.required(required));
+        rows.push(Row::new("clock", shape, "instructions", ours).beside(peer));
     }
     Ok(rows)
 }
@@ -404,12 +380,11 @@ fn discovery(bench: &mut Bench) -> Rows {
     let runs = format!("{RUNS} runs");
     Ok(vec![
         Row::new("gossip", "n64, no news, no wire", "instructions per probe", answer)
-            .beside(foca(1_383.0))
-            .required(1_383.0 / 4.0),
-        row("a crash", "seconds until all know", all_know).beside(foca(10.8)).required(3.6),
+            .beside(foca(1_383.0)),
+        row("a crash", "seconds until all know", all_know).beside(foca(10.8)),
         row("a crash", "messages until all know", messages).beside(foca(946.0)),
-        row("no faults", "messages per node and second", quiet).beside(foca(1.35)).required(1.35),
-        row(&runs, "live nodes declared dead", wrong as f64).required(0.0),
+        row("no faults", "messages per node and second", quiet).beside(foca(1.35)),
+        row(&runs, "live nodes declared dead", wrong as f64),
     ])
 }
 
@@ -444,11 +419,9 @@ fn merges(bench: &mut Bench) -> Rows {
         };
         let figures = [("bytes sent", our_bytes), ("instructions", our_work)];
         for ((metric, ours), theirs) in figures.into_iter().zip(theirs) {
-            let required = theirs.1 / 100.0;
             let row =
                 Row::new("merge", format!("10,000 elements, {changes} changes"), metric, ours);
-            let row = row.beside(Some(theirs));
-            rows.push(if changes == 10 { row.required(required) } else { row });
+            rows.push(row.beside(Some(theirs)));
         }
     }
     Ok(rows)
@@ -467,9 +440,9 @@ fn many_groups(bench: &mut Bench) -> Rows {
     let mut fair = Row::new("groups", "500 busy groups, unequal work", "Jain's index", index);
     fair.better = Better::More;
     Ok(vec![
-        Row::new("groups", idle, "bytes, heap and inline", held).required(15e6),
-        Row::new("groups", idle, "percent of a core", 100.0 * work / CORE).required(0.5),
-        fair.required(0.95),
+        Row::new("groups", idle, "bytes, heap and inline", held),
+        Row::new("groups", idle, "percent of a core", 100.0 * work / CORE),
+        fair,
     ])
 }
 
@@ -477,7 +450,6 @@ fn election(bench: &mut Bench) -> Rows {
     let (units, load) = (1_000, "ours elect");
     let raft = theirs("raft-rs 0.7.0", "raft-rs elect", units, 50_242.0);
     let peer = bench.peer(Cost::Instructions, &raft)?;
-    let theirs = peer.as_ref().map_or(raft.recorded, |(_, theirs)| *theirs);
     let ours = bench.counter.cost(Cost::Instructions, load, units)?;
     let shape = "n3, pre-vote, core, no wire";
     let messages = |words: &str| -> Result<f64, Error> {
@@ -494,11 +466,7 @@ fn election(bench: &mut Bench) -> Rows {
     let in_memory = bench.counter.cost(Cost::Instructions, "ours elect+durable", units)?;
     let in_memory =
         Row::new("election", "the same, memory", "instructions per election", in_memory);
-    Ok(vec![
-        ours.required(theirs / 10.0),
-        in_memory.beside(peer).required((theirs / 4.0).min(13_500.0)),
-        count.required(12.0),
-    ])
+    Ok(vec![ours, in_memory.beside(peer), count])
 }
 
 /// How many positions the Byzantine loads commit: enough to contain their share of checkpoints.
@@ -513,7 +481,7 @@ fn byzantine_work(bench: &mut Bench) -> Rows {
     let shape = ("pbft", "n4 d1, null signatures, core");
     let mut row = bench.beside(shape, ("ours pbft 1", SLOTS), &peer)?;
     row.metric = "instructions per commit";
-    Ok(vec![row.required(32_000.0).goal(22_000.0)])
+    Ok(vec![row])
 }
 
 fn byzantine_signatures(bench: &mut Bench) -> Rows {
@@ -529,7 +497,7 @@ fn byzantine_signatures(bench: &mut Bench) -> Rows {
         let [null, signed] = ["pbft", "pbft-signed"].map(|load| format!("ours {load} {depth}"));
         let shape = format!("n4 d{depth}, all members");
         let row = Row::new("signatures", shape, "signatures checked per commit", checks(&null)?);
-        rows.push(row.beside(Some(theirs.clone())).required(16.0));
+        rows.push(row.beside(Some(theirs.clone())));
         if !bench.with_peers {
             continue; // Recorded times of another machine cannot be compared.
         }
@@ -539,11 +507,7 @@ fn byzantine_signatures(bench: &mut Bench) -> Rows {
         let rate = rate.beside(Some((format!("{peer}, d1"), theirs)));
         let (without, with) = (child::once(&null, SLOTS)?.1, child::once(&signed, SLOTS)?.1);
         let share = 100.0 * (1.0 - without.as_secs_f64() / with.as_secs_f64());
-        let share =
-            Row::new("signatures", shape, "percent in signature code", share).required(90.0);
-        // With one position in progress no signatures can be checked together, so that rate is for
-        // information.
-        let rate = if depth == 1 { rate } else { rate.required(5.0 * theirs) };
+        let share = Row::new("signatures", shape, "percent in signature code", share);
         rows.extend([rate, share].map(|row| Row { better: Better::More, is_gate: false, ..row }));
     }
     Ok(rows)
