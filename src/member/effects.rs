@@ -80,6 +80,16 @@ impl<C, R: Clone> Effects<C, R> {
         }
     }
 
+    /// For a step that has nothing to report.
+    pub(super) fn end_reports(&mut self) {
+        if let Some(it) = self.responses() {
+            it.outcomes.clear();
+        }
+        if let Some(it) = self.commands.first_mut() {
+            it.reported.clear();
+        }
+    }
+
     pub(super) fn note_restore(&mut self) {
         if let Some(it) = self.responses() {
             it.applied.clear();
@@ -114,7 +124,8 @@ pub(super) fn report(mode: &mut impl Mode, is_usable: bool, cx: &mut Context<'_>
 }
 
 impl<M: Mode> Member<M> {
-    /// The [proposals](Self::propose) that have ended in the last step, with their numbers and in their order.
+    /// The [proposals](Self::propose) that have ended in the last step, with their numbers and in their order. The next step drops them,
+    /// unless the member refuses that step.
     pub fn outcomes(&self) -> impl Iterator<Item = (u64, &Outcome<ResponseOf<M>>)> {
         let responses = self.mode.replica().state().effects.responses.first();
         let first = responses.map_or(0, |it| it.first);

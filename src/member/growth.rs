@@ -13,7 +13,7 @@ use super::{Mode, State, Stop};
 use crate::bounded::List;
 use crate::codec::Count;
 use crate::id::{ClientId, EntryId, Term};
-use crate::limits::LONGEST_SNAPSHOT;
+use crate::limits::{COMMAND, IS_INLINE, LONGEST_SNAPSHOT};
 use crate::replica::{Outcome, Replica};
 use crate::state_machine::Position;
 use crate::time::{Instant, Span};
@@ -22,7 +22,8 @@ use core::cmp::Ordering;
 /// After a trial, the next one waits so long for each MiB of the state. So trials leave time for heartbeats.
 const PAUSE: Span = Span::millis(20);
 
-/// A command that is under way is assumed to grow the state by the longest command and so many bytes.
+/// A command that is under way is assumed to grow the state by the longest command and so many bytes. In a group for streams
+/// that is [`COMMAND`] while no longer one is under way, or the group would take fewer than a thousand commands at once.
 const AROUND_COMMAND: usize = 32;
 
 /// What the trials of a member have left.
@@ -107,8 +108,25 @@ impl Context<'_> {
     /// Whether the commands that are under way at a leader could use up the reserve.
     #[inline]
     pub(super) fn may_overflow_unseen<S: State>(&self, replica: &Replica<Encoded<S>>) -> bool {
-        let each = self.own.config.longest_command().saturating_add(AROUND_COMMAND);
-        replica.may_overflow_unseen(self.waiting.held_count(), each)
+        replica.may_overflow_unseen(self.waiting.held_count(), self.growth_of_each(replica))
+    }
+
+    /// Whether they and so many more could use up half of it. A busy host would otherwise take all room as soon as it is free.
+    #[inline]
+    pub(super) fn may_use_half<S: State>(
+        &self,
+        replica: &Replica<Encoded<S>>,
+        more: usize,
+    ) -> bool {
+        let each = self.growth_of_each(replica).saturating_mul(2);
+        replica.may_overflow_unseen(self.waiting.held_count().saturating_add(more), each)
+    }
+
+    #[inline]
+    fn growth_of_each<S: State>(&self, replica: &Replica<Encoded<S>>) -> usize {
+        let longest = self.own.config.longest_command();
+        let are_short = !IS_INLINE && !self.waiting.has_long && replica.leads_and_is_current();
+        (if are_short { longest.min(COMMAND) } else { longest }).saturating_add(AROUND_COMMAND)
     }
 
     /// Compares the size of a state after a command with its size before.

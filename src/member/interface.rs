@@ -67,7 +67,7 @@ pub enum Input<'a> {
         new: NodeId,
     },
     /// Hand leadership over to this voter. Only the leader takes this, and one at a time. It takes no command meanwhile, for at most an
-    /// election timeout. [`Output::Transferred`] ends it.
+    /// election timeout. [`Output::Transferred`] ends it within four. In a [`Hybrid`] group the next critical command appoints a leader anew.
     Transfer(NodeId),
 }
 
@@ -137,7 +137,7 @@ pub enum Output {
     /// A member that [reports](Config::with_applied_commands) applied commands has started, or has replaced its state with a snapshot.
     /// The next commands that it reports follow [`Member::state`] as it is after this step.
     Restored,
-    /// The outcome of [`Input::Transfer`]: whether the successor leads now.
+    /// The outcome of [`Input::Transfer`]: whether this member knows that the successor leads now.
     Transferred(bool),
 }
 

@@ -234,7 +234,7 @@ fn report_status(
 /// A member reports its stop once its last records are durable, because the host may then end at once.
 #[cold]
 fn await_last_sync(
-    mode: &impl Mode,
+    mode: &mut impl Mode,
     status: &mut Status,
     input: Input<'_>,
     cx: &mut Context<'_>,
@@ -247,6 +247,7 @@ fn await_last_sync(
         Input::Found => return Err(Refused::Stopped),
         Input::Tick | Input::Frame { .. } | Input::Request { .. } => {}
     }
+    mode.state_mut().effects.end_reports();
     if !cx.journal.is_closing() {
         *status = Status::Stopped(mode.why_unusable().unwrap_or(Stop::StateFailed));
         cx.output(Output::Status(*status));

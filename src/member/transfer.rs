@@ -5,11 +5,14 @@ use super::{Mode, Output, Status};
 use crate::id::{NodeId, Slot};
 use crate::machine::Refused;
 use crate::replica::Input;
+use crate::time::Instant;
 
 /// A transfer that the host has asked for.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Transfer {
     to: Slot,
+    /// From then on the member no longer waits to learn who leads.
+    until: Instant,
 }
 
 impl Context<'_> {
@@ -22,16 +25,17 @@ impl Context<'_> {
         let to =
             voters.iter().find(|it| mode.node_at(*it) == Some(to)).ok_or(Refused::Meaningless)?;
         mode.feed(Input::Transfer(to), self)?;
-        self.waiting.transfer = Some(Transfer { to });
+        let until = self.now.mono.after(self.own.config.timeout.times(2));
+        self.waiting.transfer = Some(Transfer { to, until });
         Ok(())
     }
 
-    /// A transfer has ended once the member knows who leads, or has waited for that so long that it campaigns itself.
+    /// A transfer has ended once the member knows who leads, or has waited too long. Its election timer makes a step due then.
     #[inline]
     pub(super) fn follow_transfer(&mut self, mode: &impl Mode, is_usable: bool) {
-        let Some(Transfer { to }) = self.waiting.transfer else { return };
+        let Some(Transfer { to, until }) = self.waiting.transfer else { return };
         let raft = mode.replica().raft();
-        let is_settled = raft.leader().is_some() || raft.leads_or_campaigns();
+        let is_settled = raft.leader().is_some() || self.now.mono >= until;
         let is_running = is_usable && mode.status() == Status::Running;
         if !is_running || (is_settled && !raft.is_transferring()) {
             self.waiting.transfer = None;

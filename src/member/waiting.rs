@@ -4,6 +4,8 @@
 //! would hold its heartbeats back. The other commands wait here, which costs less than to refuse them and to hear them again. The leader
 //! tells a client whose command has waited for an election timeout, so the client does not repeat it. It tells none earlier, because a client
 //! that was told is slow to notice the leader's crash.
+//!
+//! The [proposals](super::proposals) of members wait in the same queue. Clients, followers and the leader's own host each have a share of it.
 
 use super::encoded::{Command, Encoded};
 use super::growth::Trials;
@@ -16,7 +18,7 @@ use super::wall_clock::WallClockWatch;
 use super::{Mode, State};
 use crate::bounded::{List, Ring};
 use crate::id::{ClientId, Index};
-use crate::limits::{IS_INLINE, MAY_PROPOSE, MOST};
+use crate::limits::{COMMAND, IS_INLINE, MAY_PROPOSE, MOST, PROPOSALS, by_backend};
 use crate::machine::Refused;
 use crate::pace::Window;
 use crate::replica::{self, Outcome, Replica, Request, client_behind};
@@ -26,6 +28,8 @@ use crate::time::Instant;
 const WEIGHT: usize = 64;
 /// A request that has waited for so many election timeouts is refused. Its client waits for 16.
 const LONGEST_WAIT: u64 = 12;
+/// The most requests that wait: those of followers, and a batch each of clients and of the leader's own host. On a board they share one batch.
+const QUEUE: usize = by_backend(PROPOSALS + 2 * MOST.batch, MOST.batch);
 
 /// A client, with its session and the number of its command. The request to open a session has the number zero.
 type Waiter = (Caller, ClientId, u64);
@@ -33,13 +37,17 @@ type Waiter = (Caller, ClientId, u64);
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Waiting {
     /// The requests that are not in the log yet, their clients, and when they have arrived.
-    held: List<Request<Command>, { MOST.batch }>,
-    callers: List<Waiter, { MOST.batch }>,
-    arrivals: List<Instant, { MOST.batch }>,
+    held: List<Request<Command>, QUEUE>,
+    callers: List<Waiter, QUEUE>,
+    arrivals: List<Instant, QUEUE>,
     /// How many of the first have clients that were told to wait.
     told: usize,
     /// Whether the replica is taking the first of them.
     is_submitting: bool,
+    /// Whether a proposal was dropped that those in the queue may follow.
+    has_gap: bool,
+    /// Whether a command that is longer than [`COMMAND`] may wait, for the log or in it.
+    pub(super) has_long: bool,
     logged: Ring<(Index, Waiter), { MOST.entries }>,
     window: Window,
     #[cfg(feature = "alloc")]
@@ -79,9 +87,25 @@ impl Waiting {
         None
     }
 
-    /// How many more requests can wait.
-    pub(super) fn room_to_hold(&self) -> usize {
-        MOST.batch.saturating_sub(self.held.len())
+    /// How many more proposals of followers can wait.
+    pub(super) fn room_for_followers(&self) -> usize {
+        by_backend(PROPOSALS, QUEUE).saturating_sub(self.held.len())
+    }
+
+    /// How many more proposals of this member can wait.
+    pub(super) fn room_for_own(&self, session: ClientId) -> usize {
+        self.rest_of_batch(|it| it.1 == session)
+    }
+
+    #[inline]
+    fn has_room_for_client(&self) -> bool {
+        self.held.len() < MOST.batch || self.rest_of_batch(|it| it.0 != Caller::PROPOSER) > 0
+    }
+
+    /// How many more requests can wait, of a kind whose share is one batch.
+    fn rest_of_batch(&self, is_of_kind: impl Fn(&Waiter) -> bool) -> usize {
+        let taken = self.callers.iter().filter(|it| !IS_INLINE && is_of_kind(it)).count();
+        MOST.batch.saturating_sub(taken).min(QUEUE.saturating_sub(self.held.len()))
     }
 
     /// The number of a session's last command that waits here, for the log or in it.
@@ -96,6 +120,31 @@ impl Waiting {
         self.arrivals.drop_front(count);
         self.told = self.told.saturating_sub(count);
     }
+
+    /// Drops all proposals of the queue, and their members offer them again. If one entered the log, its session would never apply the
+    /// earlier one that is lost.
+    #[cold]
+    fn close_gap(&mut self, held: &mut List<Request<Command>, QUEUE>) {
+        let is_client = |it: &Waiter| it.0 != Caller::PROPOSER;
+        let mut stay = self.callers.iter().chain(self.callers.iter()).map(is_client);
+        held.retain(|_| stay.next() == Some(true));
+        self.arrivals.retain(|_| stay.next() == Some(true));
+        self.told = self.callers.iter().take(self.told).filter(|it| is_client(it)).count();
+        self.callers.retain(is_client);
+    }
+
+    /// The requests that the replica gets next, of at most so many.
+    #[inline]
+    fn next_batch<'a>(
+        &mut self,
+        held: &'a mut List<Request<Command>, QUEUE>,
+        most: usize,
+    ) -> Option<&'a [Request<Command>]> {
+        if MAY_PROPOSE && core::mem::take(&mut self.has_gap) {
+            self.close_gap(held);
+        }
+        held.get(..held.len().min(most).min(self.room()))
+    }
 }
 
 impl Context<'_> {
@@ -105,10 +154,17 @@ impl Context<'_> {
             Request::Open { client } => (client, 0),
             Request::Command { client, sequence, .. } => (client, sequence),
         };
+        if let Request::Command { command: Command::Whole(bytes), .. } = &request
+            && !IS_INLINE
+            && bytes.len() > COMMAND
+        {
+            self.waiting.has_long = true;
+        }
         if client_behind(client).is_some() {
             // The replica would refuse the requests of other clients with it.
             self.reply(from, Reply::Rejected);
-        } else if self.waiting.held.push(request).is_err()
+        } else if !(from == Caller::PROPOSER || self.waiting.has_room_for_client())
+            || self.waiting.held.push(request).is_err()
             || self.waiting.callers.push((from, client, sequence)).is_err()
             || self.waiting.arrivals.push(self.now.mono).is_err()
         {
@@ -143,7 +199,10 @@ impl Context<'_> {
 
     fn refuse_first(&mut self, count: usize, reply: Reply) {
         let callers = core::mem::take(&mut self.waiting.callers);
-        callers.iter().take(count).for_each(|it| self.reply(it.0, reply));
+        for (to, ..) in callers.iter().take(count) {
+            self.waiting.has_gap |= *to == Caller::PROPOSER && count < callers.len();
+            self.reply(*to, reply);
+        }
         self.waiting.callers = callers;
     }
 
@@ -165,7 +224,7 @@ impl Context<'_> {
         let mut held = core::mem::take(&mut self.waiting.held);
         let batch = self.own.config.limits().batch;
         while let Some(requests @ [_, ..]) =
-            held.get(..held.len().min(batch).min(mode.room()).min(self.waiting.room()))
+            self.waiting.next_batch(&mut held, batch.min(mode.room()))
         {
             let count = requests.len();
             self.waiting.is_submitting = true;
@@ -220,6 +279,10 @@ impl Context<'_> {
                         Outcome::NoSession => self.reply(to, Reply::NoSession),
                     }
                 }
+                if self.waiting.has_long {
+                    self.waiting.has_long = !self.waiting.callers.is_empty()
+                        || index < replica.raft().log().last().index;
+                }
             }
             replica::Output::Following { .. } => self.give_up(),
             other => self.follow_reads(replica, other),
@@ -247,6 +310,7 @@ impl Context<'_> {
             self.waiting.window.lost();
         }
         while let Some((_, (to, ..))) = self.waiting.logged.pop_front() {
+            self.waiting.has_gap |= to == Caller::PROPOSER && !self.waiting.callers.is_empty();
             self.reply(to, Reply::Unknown);
         }
         self.give_up_reads();

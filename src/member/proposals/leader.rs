@@ -31,10 +31,8 @@ pub(in crate::member) fn hear(
     };
     let Some(expected) = next_expected(mode, offer, cx) else { return Ok(()) };
     if expected < offer.first {
-        if bytes.is_empty() {
-            let answer = Message::Lacks { session: offer.session, from: expected };
-            mode.send_for_proposals(from, encoding!(answer), cx);
-        }
+        let answer = Message::Lacks { session: offer.session, from: expected };
+        mode.send_for_proposals(from, encoding!(answer), cx);
         return Ok(());
     }
     let mut number = offer.first;
@@ -47,9 +45,11 @@ pub(in crate::member) fn hear(
         }
         if number >= expected {
             let objection = mode.replica().state().admit(&command).err();
-            // The sender has seen a raise that this member has not applied yet.
-            let must_wait = objection == Some(Unfit::TooNew);
-            if must_wait || !take(mode, (offer, number), objection.is_none().then_some(command), cx)
+            // A command is too new if the sender has seen a raise that this member has not applied yet.
+            let must_wait =
+                objection == Some(Unfit::TooNew) || cx.waiting.room_for_followers() == 0;
+            if must_wait
+                || !take(mode, (offer, number), objection.is_none().then_some(command), false, cx)
             {
                 break;
             }
@@ -99,16 +99,21 @@ fn open(
     (mode.room() > 0).then(|| mode.feed(Input::Submit { requests: &[request] }, cx).ok())?
 }
 
-/// Lets a command wait for the log, and returns whether there was room. Without a command, the entry only uses the number.
+/// Lets a command wait for the log, and returns whether the state has room. The queue must have some. Without a command, the entry only uses the number.
+/// `is_checked` says that the caller has seen room for its whole batch, if all commands are short.
 #[inline]
 pub(super) fn take(
     mode: &impl Mode,
     (offer, sequence): (Offer, u64),
     mut command: Option<SharedCommand>,
+    is_checked: bool,
     cx: &mut Context<'_>,
 ) -> bool {
     let replica = mode.replica();
-    if cx.waiting.room_to_hold() == 0 || cx.may_overflow_unseen(replica) {
+    if (!is_checked || cx.waiting.has_long)
+        && cx.may_use_half(replica, 0)
+        && (sequence > offer.oldest || cx.may_overflow_unseen(replica))
+    {
         return false;
     }
     if replica.is_too_large() {

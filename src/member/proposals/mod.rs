@@ -6,8 +6,8 @@
 //! | A leader opens a session only if its log shows that nobody has opened it before: `leader`. | A late copy opens an evicted session again, and its commands take effect twice. |
 //! | A proposal moves to a new session only if the member has seen each entry of the old one, up to its eviction. | The same. |
 //!
-//! A follower sends its proposals to the leader in order, within a [`Window`]. If they are late, it asks with a short message, and repeats only
-//! what the leader then lacks. A new leader gets all of them again.
+//! A follower sends its proposals to the leader in order, within a [`Window`]. It repeats only what the leader says that it lacks. The leader
+//! says so when it sees a gap, and a follower whose proposals are late asks with a short message. A new leader gets all of them again.
 
 mod leader;
 mod proposer;
@@ -33,9 +33,9 @@ use proposer::Proposer;
 /// What members say about proposals.
 #[derive(Clone, Copy)]
 enum Message {
-    /// The commands follow. Without any, this asks whether the leader has all before them.
+    /// The commands follow. Without any, this only opens the session, or asks whether the leader has all before them.
     Offer(Offer),
-    /// The answer if it has not.
+    /// The answer to an offer behind a gap.
     Lacks { session: ClientId, from: u64 },
 }
 
@@ -98,13 +98,14 @@ impl<M: Mode> Member<M> {
     /// passes them on to the leader in its next step. That step is [due](crate::Machine::deadline) at once, so propose a batch first.
     ///
     /// Each proposal gets one [outcome](Self::outcomes), in their order, and takes effect at most once. The member repeats it through
-    /// changes of the leader.
+    /// changes of the leader. A group [with rules 7](super::Config::with_upgrades) passes nothing on, so there a follower's proposal waits
+    /// for the raise, and is [too new](Refusal::TooNew) if none comes.
     ///
     /// | outcome | meaning |
     /// |---|---|
     /// | `Done` | It has taken effect after all earlier ones that are `Done`, and [`state`](Self::state) contains it. |
     /// | `Refused` | It has no effect. |
-    /// | `Unknown` | It may have taken effect, or may still do so. The member has stopped, has caught up by a snapshot, or has waited for 10 s and 20 election timeouts. |
+    /// | `Unknown` | It may have taken effect, or may still do so. The member has stopped, has caught up by a snapshot, or has waited for 10 s, or 20 election timeouts if that is longer. |
     ///
     /// ```
     /// # use quorate::{Machine, lease::*, member::{*, client::Outcome}, time::Now};
@@ -120,8 +121,9 @@ impl<M: Mode> Member<M> {
     /// ```
     ///
     /// # Errors
-    /// Why the command has no effect. [`Refusal::Unavailable`] says that the member is not [running](Status::Running), or that
-    /// [`PROPOSALS`](crate::limits::PROPOSALS) or 64 MiB of them are under way.
+    /// Why the command has no effect. [`Refusal::Unavailable`] says that the member is not [running](Status::Running), that
+    /// [`PROPOSALS`](crate::limits::PROPOSALS) or 64 MiB of them are under way, or that a state above its limit allows no
+    /// [trial](crate::StateMachine::shrinks_state) yet.
     pub fn propose(&mut self, now: Now, command: &CommandOf<M>) -> Result<u64, Refusal> {
         const { assert!(MAY_PROPOSE, "build a board that proposes with QUORATE_PROPOSALS=1 or more") };
         self.take_proposal(now, command)

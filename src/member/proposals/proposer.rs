@@ -43,8 +43,10 @@ pub(super) struct Proposer {
     next: u64,
     /// Whether the next step may be able to send more.
     is_due: bool,
-    /// Whether the leader was asked what it lacks.
+    /// Whether the leader was asked what it lacks, or to open the session.
     has_asked: bool,
+    /// The highest number from which the present leader has got the proposals again.
+    repeated_from: u64,
     retry: Retry,
     /// When the oldest proposal is late. The origin stands for a timer that starts in the next step.
     late_at: Instant,
@@ -71,6 +73,7 @@ impl Proposer {
             next: 1,
             is_due: false,
             has_asked: false,
+            repeated_from: 0,
             retry: Retry::between(timeout.divided(5), timeout.times(4)),
             late_at: Instant::ORIGIN,
             window: Window::NEW,
@@ -146,6 +149,7 @@ impl Proposer {
             self.route = route;
             self.next = self.queue.oldest();
             self.has_asked = false;
+            self.repeated_from = 0;
             self.retry.end_back_off();
             self.window = Window::NEW;
             self.late_at = Instant::ORIGIN;
@@ -184,8 +188,12 @@ impl Proposer {
         self.next = expected;
         let mut bytes = self.queue.bytes(self.next, self.queue.end());
         let mut blocks = Blocks::default();
-        while let Ok(command) = decode_shared(&mut bytes, &mut blocks)
-            && leader::take(mode, (offer, self.next), Some(command), cx)
+        let room = cx.waiting.room_for_own(offer.session);
+        let is_checked = !cx.may_use_half(mode.replica(), room);
+        let end = self.next.saturating_add(room as u64);
+        while self.next < end
+            && let Ok(command) = decode_shared(&mut bytes, &mut blocks)
+            && leader::take(mode, (offer, self.next), Some(command), is_checked, cx)
         {
             self.last_offered = self.last_offered.max(self.next);
             self.next = self.next.saturating_add(1);
@@ -198,9 +206,14 @@ impl Proposer {
         if let Some(lack) = cx.waiting.lack.pop() {
             self.hear_lack(lack);
         }
-        if let Some(offer) = self.offer().filter(|_| is_late) {
+        let is_open = matches!(self.session, Session::Open(_));
+        if let Some(offer) = self.offer().filter(|_| is_late || !(is_open || self.has_asked)) {
             self.has_asked = true;
             mode.send_for_proposals(leader, encoding!(Message::Offer(offer)), cx);
+        }
+        // A member that has just started may need a snapshot, after which all that it has sent would be unknown.
+        if !is_open {
+            return;
         }
         let most = self.window.piece().min(cx.own.config.limits().batch_bytes) as usize;
         while let Some(offer) = self.offer().filter(|it| it.first < self.queue.end())
@@ -225,7 +238,9 @@ impl Proposer {
     fn hear_lack(&mut self, Lack { leader, session, from }: Lack) {
         let is_meant = self.offer().is_some_and(|it| it.session == session)
             && self.route.is_some_and(|it| it.leader == leader);
-        if is_meant && core::mem::take(&mut self.has_asked) {
+        // The leader answers each offer behind a gap, and one repetition is enough for all those.
+        if is_meant && (core::mem::take(&mut self.has_asked) || from > self.repeated_from) {
+            self.repeated_from = self.repeated_from.max(from);
             self.next = self.next.min(from).max(self.queue.oldest());
             self.window.lost();
             self.retry.end_back_off();
@@ -358,6 +373,7 @@ impl Proposer {
             let applied = replica.applied().entry.index;
             let opening = Body::Request(Request::Open { client: session });
             self.session = if replica.entries(at.next(), applied).any(|it| it.body == opening) {
+                self.is_due |= self.next < self.queue.end();
                 Session::Open(session)
             } else if self.queue.is_empty() {
                 Session::None
