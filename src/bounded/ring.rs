@@ -128,6 +128,18 @@ impl<T, const N: usize> Ring<T, N> {
         }
     }
 
+    /// Moves the elements from position `from` on to the end of a queue that has room for them.
+    #[cfg(feature = "alloc")]
+    pub(crate) fn move_from(&mut self, from: usize, to: &mut Self) {
+        for position in from..self.len {
+            let cell = self.cell(position);
+            if let Some(item) = self.cells.get_mut(cell).and_then(Option::take) {
+                let _ = to.push(item);
+            }
+        }
+        self.len = self.len.min(from);
+    }
+
     /// The elements, first to last.
     pub fn iter(&self) -> impl Iterator<Item = &T> + Clone {
         self.range(0, self.len)

@@ -119,11 +119,13 @@ impl Journal {
         self.syncing.as_ref().map(|it| it.began)
     }
 
-    const fn postpones_image(&self) -> bool {
+    /// Whether the next image is due.
+    const fn is_long(&self) -> bool {
         #[cfg(feature = "alloc")]
-        return self.length < self.shortest || self.draft.is_some();
-        #[cfg(not(feature = "alloc"))]
-        false
+        if self.length < self.shortest || self.draft.is_some() {
+            return false;
+        }
+        self.length >= self.longest
     }
 
     /// Whether the present step has written a record.
@@ -236,11 +238,7 @@ impl Context<'_> {
             self.seal();
         }
         let it = &mut *self.journal;
-        if it.durable.is_some()
-            && it.image.is_none()
-            && it.length >= it.longest
-            && !it.postpones_image()
-        {
+        if it.durable.is_some() && it.image.is_none() && it.is_long() {
             (it.file, it.length, it.sum) = (it.file ^ 1, 0, Sum::NEW);
             if !it.is_open {
                 self.output(Output::Erase { file: self.journal.file });

@@ -162,16 +162,56 @@ impl<C: Hash> Hash for SizedEntry<C> {
     }
 }
 
+/// What a snapshot has removed from a lengthened log. To free a million commands at once would take as long as several heartbeats.
+/// Comparisons and hashes ignore it.
+#[cfg(feature = "alloc")]
+#[derive(Clone, Debug)]
+struct Retired<C>(Ring<SizedEntry<C>, { limits::LOG_ENTRIES }>);
+
+#[cfg(feature = "alloc")]
+impl<C> Retired<C> {
+    /// Frees more entries than a step appends.
+    #[cold]
+    fn free_some(&mut self) {
+        self.0.drop_front(const { 4 * limits::MOST.batch });
+        if self.0.is_empty() {
+            self.0 = Ring::new();
+        }
+    }
+}
+
+#[cfg(feature = "alloc")]
+impl<C> PartialEq for Retired<C> {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+#[cfg(feature = "alloc")]
+impl<C> Eq for Retired<C> {}
+
+#[cfg(feature = "alloc")]
+impl<C> Hash for Retired<C> {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
+
 /// The entries after the log start: exactly those in Raft's log.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Window<C> {
     start: Index,
     entries: Ring<SizedEntry<C>, { limits::LOG_ENTRIES }>,
+    #[cfg(feature = "alloc")]
+    retired: Retired<C>,
 }
 
 impl<C> Window<C> {
     pub(super) const fn new(start: Index) -> Self {
-        Self { start, entries: Ring::new() }
+        Self {
+            start,
+            entries: Ring::new(),
+            #[cfg(feature = "alloc")]
+            retired: Retired(Ring::new()),
+        }
     }
 
     pub(super) const fn len(&self) -> usize {
@@ -239,15 +279,6 @@ impl<C> Window<C> {
         newest
     }
 
-    /// Gives back the memory that the present entries do not need.
-    #[cfg(feature = "alloc")]
-    pub(super) fn release_room(&mut self) {
-        let mut former = core::mem::take(&mut self.entries);
-        while let Some(it) = former.pop_front() {
-            let _ = self.entries.push(it);
-        }
-    }
-
     /// Truncates the window: drops every entry from `from` on.
     pub(super) fn truncate_from(&mut self, from: Index) {
         self.entries.truncate(self.position(from).unwrap_or(0));
@@ -268,8 +299,29 @@ impl<C> Window<C> {
         }
         if start > self.start {
             let gone = usize::try_from(start.above(self.start)).unwrap_or(usize::MAX);
-            self.entries.drop_front(gone);
             self.start = start;
+            #[cfg(feature = "alloc")]
+            if gone > limits::MOST.entries {
+                return self.retire(gone);
+            }
+            self.entries.drop_front(gone);
+        }
+    }
+
+    /// Moves the entries that stay to a new ring. So the room of a lengthened log is given back too.
+    #[cfg(feature = "alloc")]
+    fn retire(&mut self, gone: usize) {
+        let mut former = core::mem::take(&mut self.entries);
+        former.move_from(gone, &mut self.entries);
+        self.retired = Retired(former);
+    }
+
+    /// Frees some of the retired entries. Call this in each step.
+    #[cfg(feature = "alloc")]
+    #[inline(always)]
+    pub(super) fn free_some(&mut self) {
+        if !self.retired.0.is_empty() {
+            self.retired.free_some();
         }
     }
 }

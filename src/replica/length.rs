@@ -78,11 +78,7 @@ impl<S: StateMachine> Replica<S> {
             _ => (EACH_ENTRY, LOG_ENTRIES),
         };
         if self.length.allowed_from.is_some_and(|it| it <= snapshot.boundary.index) {
-            let before = self.raft.usual_entries();
             self.raft.set_length((snapshot.size as usize).checked_div(each).unwrap_or(0), most);
-            if self.raft.usual_entries() <= before / 2 {
-                self.window.release_room();
-            }
         }
     }
 }

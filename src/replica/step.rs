@@ -205,6 +205,8 @@ impl<S: StateMachine> Replica<S> {
             return;
         }
         self.step_down_if_refused(now, out);
+        #[cfg(feature = "alloc")]
+        self.window.free_some();
         self.take_snapshot(out);
         if before < self.applied.entry.index {
             self.shorten_heavy_log(before, out);

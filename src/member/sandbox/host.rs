@@ -41,6 +41,9 @@ pub struct Host<M> {
     pub processor: Processor,
     /// The [release](Sandbox::select_release) of its state machine.
     pub release: u32,
+    /// What encodes its large snapshots.
+    #[cfg(feature = "alloc")]
+    pub encoder: super::Encoder,
     /// When its process is killed.
     pub fuse: Option<Fuse>,
     /// What changes its outputs, if it lies.
@@ -144,6 +147,8 @@ impl<M: Mode> Host<M> {
             clock: Clock::TRUE,
             processor: Processor::IDEAL,
             release: u32::MAX,
+            #[cfg(feature = "alloc")]
+            encoder: super::Encoder::default(),
             fuse: None,
             liar: None,
             told: Vec::new(),
@@ -178,7 +183,10 @@ impl<M: Mode> Host<M> {
     pub(super) fn due(&self) -> Option<Instant> {
         let sync = self.sync.filter(|_| !self.hangs).map(|it| it.ends);
         let waiting = self.waiting.front().map(|_| Instant::ORIGIN);
-        let first = [sync, waiting, self.deadline()].into_iter().flatten().min()?;
+        let all = [sync, waiting, self.deadline()].into_iter();
+        #[cfg(feature = "alloc")]
+        let all = all.chain([self.encoder.due()]);
+        let first = all.flatten().min()?;
         Some(first.max(self.busy_until))
     }
 
@@ -307,6 +315,8 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
         let now = self.now.mono;
         let Some(host) = self.hosts.get_mut(at).filter(|it| it.busy_until <= now) else { return };
         let hangs = host.hangs;
+        #[cfg(feature = "alloc")]
+        host.encoder.give_back(now, host.member.as_mut());
         if let Some(sync) = host.sync.take_if(|it| it.ends <= now && !hangs) {
             host.disk.end_sync();
             let _ = self.step(at, Input::Synced(sync.receipt));
@@ -341,6 +351,8 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
         } else {
             member.step(now, input, &mut Borrowing(&mut keep))?;
         }
+        #[cfg(feature = "alloc")]
+        host.encoder.freeze(self.now.mono, member, &mut self.rng);
         let work = host.meter.take();
         host.most_checks = host.most_checks.max(work.checks);
         host.signatures = host.signatures.saturating_add(work.signatures);

@@ -83,6 +83,8 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         for (at, host) in self.group.hosts.iter_mut().enumerate() {
             host.sides = 1;
             host.fuse = None;
+            #[cfg(feature = "alloc")]
+            host.encoder.mend();
             host.sync_time = SYNC_TIME;
             host.hangs = hung == Some(at);
         }

@@ -119,6 +119,10 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
             config = config.with_read_lease(Clock::MOST_DRIFT);
         }
         config.reports_applied = !IS_INLINE && rng.below(2) == 0;
+        #[cfg(feature = "alloc")]
+        if Rng::new(!setup.seed).below(2) == 0 {
+            config = Sandbox::<M>::scaled_down(config);
+        }
         let mut group =
             Sandbox::new(&config, state, rng.draw()).map_err(|it| ("M6", it.to_string()))?;
         group.notes = Some(Vec::new());
@@ -173,6 +177,10 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
         host.link = self.conditions.any_link(&mut self.group.rng);
         host.clock = Clock::draw(&mut self.group.rng, self.group.now);
         host.processor = self.conditions.processor;
+        #[cfg(feature = "alloc")]
+        if self.group.config.is_scaled_down {
+            host.encoder = super::Encoder::draw(&mut self.group.rng, self.conditions.timeout);
+        }
         if self.has(Family::Releases) {
             host.release = 1;
             self.note(node, &Note::Release(1))?;
