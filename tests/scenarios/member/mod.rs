@@ -9,6 +9,7 @@ mod files;
 mod founding;
 mod fuzz;
 mod hybrid;
+mod large;
 mod late_clients;
 mod leases;
 mod links;

@@ -3,6 +3,8 @@
 mod basics;
 mod compaction;
 mod hung_followers;
+#[cfg(feature = "alloc")]
+mod long_log;
 mod overload;
 mod snapshots;
 pub(crate) mod support;
