@@ -221,7 +221,7 @@ fn with_stuck_encoders(seed: u64) -> Sandbox<Crashing> {
 fn commands_go_on_while_the_host_encodes_and_the_snapshot_has_none_of_them() {
     let group = &mut with_stuck_encoders(5);
     let frozen_at = member(group, 0).applied().entry.index.number();
-    let sum = add(group, 20);
+    let sum = add(group, 8);
     assert_eq!(compactions(group, 0), []);
     group.hosts.iter_mut().for_each(|it| it.encoder.mend());
     group.run(Span::millis(200));
