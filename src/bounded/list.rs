@@ -347,7 +347,10 @@ mod alloc_backend {
         /// Allocates once, where repeated calls of `push` would allocate several times.
         pub(super) fn fill_up_to(&mut self, length: usize, make: impl Fn() -> T) {
             let more = length.min(N).saturating_sub(self.0.len());
-            self.0.reserve_exact(more);
+            if self.0.spare_capacity_mut().len() < more {
+                // The room doubles even if fewer elements are wanted.
+                self.0.reserve_exact(self.0.len().min(N.saturating_sub(self.0.len())).max(more));
+            }
             self.0.extend(core::iter::repeat_with(make).take(more));
         }
 

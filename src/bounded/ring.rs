@@ -88,13 +88,15 @@ impl<T, const N: usize> Ring<T, N> {
     }
 
     /// Moves the front to the first cell and doubles the number of cells. So a queue that grows
-    /// while it moves is rotated as rarely as a vector is copied.
+    /// while it moves is rotated as rarely as a vector is copied. A lengthened log gets fewer
+    /// cells at a time, because each new page of memory takes time.
     #[cold]
     #[inline(never)] // So `push` is short enough to be inlined, and builds an element in its cell.
     fn grow(&mut self) {
         self.cells.rotate(self.head);
         self.head = 0;
-        self.cells.fill_up_to(self.len.saturating_mul(2).max(1), || None);
+        let more = if crate::limits::IS_INLINE { self.len } else { self.len.min(1 << 16) };
+        self.cells.fill_up_to(self.len.saturating_add(more).max(1), || None);
     }
 
     /// Removes the first element.
