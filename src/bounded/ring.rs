@@ -88,13 +88,15 @@ impl<T, const N: usize> Ring<T, N> {
     }
 
     /// Moves the front to the first cell and doubles the number of cells. So a queue that grows
-    /// while it moves is rotated as rarely as a vector is copied.
+    /// while it moves is rotated as rarely as a vector is copied. A lengthened log gets fewer
+    /// cells at a time, because each new page of memory takes time.
     #[cold]
     #[inline(never)] // So `push` is short enough to be inlined, and builds an element in its cell.
     fn grow(&mut self) {
         self.cells.rotate(self.head);
         self.head = 0;
-        self.cells.fill_up_to(self.len.saturating_mul(2).max(1), || None);
+        let more = if crate::limits::IS_INLINE { self.len } else { self.len.min(1 << 16) };
+        self.cells.fill_up_to(self.len.saturating_add(more).max(1), || None);
     }
 
     /// Removes the first element.
@@ -126,6 +128,18 @@ impl<T, const N: usize> Ring<T, N> {
                 *cell = None;
             }
         }
+    }
+
+    /// Moves the elements from position `from` on to the end of a queue that has room for them.
+    #[cfg(feature = "alloc")]
+    pub(crate) fn move_from(&mut self, from: usize, to: &mut Self) {
+        for position in from..self.len {
+            let cell = self.cell(position);
+            if let Some(item) = self.cells.get_mut(cell).and_then(Option::take) {
+                let _ = to.push(item);
+            }
+        }
+        self.len = self.len.min(from);
     }
 
     /// The elements, first to last.
