@@ -18,6 +18,7 @@
 //! | `QUORATE_BATCH` | [`Limits::batch`] | 3 to 16 |
 //! | `QUORATE_COMMAND` | [`COMMAND`] | 48 to 512 |
 //! | `QUORATE_PROPOSALS` | [`PROPOSALS`] | 0 to 16 |
+//! | `QUORATE_QUERIES` | [`QUERIES`] | 0 to 16 |
 //! | `QUORATE_FRAME` | [`FRAME`] | 384 to 1,232 |
 //! | `QUORATE_SLOTS` | [`SLOTS`]; a hybrid group uses 4 | 4 to 16 |
 //! | `QUORATE_REQUESTS` | [`REQUESTS`] | 4 to 16 |
@@ -276,6 +277,11 @@ pub(crate) const LONG_COMMAND: usize = by_backend(FRAME, COMMAND);
 /// It is zero by default there, so a board that proposes nothing pays nothing.
 pub const PROPOSALS: usize = by_backend(16_384, chosen(option_env!("QUORATE_PROPOSALS"), 0, 0, 16));
 pub(crate) const MAY_PROPOSE: bool = PROPOSALS != 0;
+
+/// The most linearizable [queries](crate::member::client#queries) that wait at a member. Without an allocator, `QUORATE_QUERIES` chooses it.
+/// It is zero by default there, and such a board neither sends nor answers any query. Otherwise a hybrid member has room for a second state.
+pub const QUERIES: usize = by_backend(8_192, chosen(option_env!("QUORATE_QUERIES"), 0, 0, 16));
+pub(crate) const MAY_QUERY: bool = QUERIES != 0;
 
 /// The most bytes of a frame of a [`Member`](crate::member::Member).
 pub const FRAME: usize =

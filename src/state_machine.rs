@@ -135,6 +135,15 @@ pub trait StateMachine {
         self.apply_for(client, at, command)
     }
 
+    /// Answers a command that only reads the state, for a client of a [`Member`](crate::member::Member) that sends it as a
+    /// [query](crate::member::client#queries). `None` refuses it, so return that for each command that changes the state.
+    ///
+    /// Equal states must give equal answers. A client can also send the same value as a command, so [`apply`](Self::apply) must handle it.
+    /// For certified queries a member applies each command to a clone too, so `apply` must then have no effect outside the state.
+    fn answer_query(&self, _query: &Self::Command) -> Option<Self::Response> {
+        None
+    }
+
     /// Roughly how many bytes a command takes in a message. The limits in bytes use this. Override it for
     /// commands that own heap memory: a node takes a command above 16,000 bytes only if this returns at least half of its size.
     #[must_use]

@@ -14,8 +14,11 @@ struct Customers;
 
 impl Observer<Shop> for Customers {
     fn command(&mut self, purpose: Purpose, choice: u8) -> Option<Command> {
-        let may_diverge = purpose == Purpose::Mergeable;
-        Some(if may_diverge { Command::Like(choice.to_string()) } else { Command::Stock(1) })
+        Some(match purpose {
+            Purpose::Mergeable => Command::Like(choice.to_string()),
+            Purpose::Query => Command::Stock(0),
+            _ => Command::Stock(1),
+        })
     }
 
     fn applied(&mut self, _: NodeId, _: Position, _: &Shop) -> Result<(), Finding> {

@@ -283,6 +283,12 @@ impl<W, R> Client<W, R> {
         })
     }
 
+    /// Whether the client waits for this node's answer to this attempt.
+    pub(crate) fn awaits(&self, node: u8, attempt: u64) -> bool {
+        let is_waiting = matches!(self.request, Some(Request { stage: Stage::Sent { .. }, .. }));
+        is_waiting && (node, attempt) == (self.node, self.attempt)
+    }
+
     /// For a host that greets a node before it sends an attempt: the node has answered the greeting for this attempt.
     pub(crate) fn note_greeting(&mut self, now: Instant, node: u8, attempt: u64) {
         self.patience.hear(now, node, attempt, true);
@@ -401,13 +407,12 @@ impl<W, R> Client<W, R> {
         if attempt > self.attempt || node >= self.config.nodes {
             return Err(Ignored::Impossible);
         }
+        let is_newest = self.awaits(node, attempt);
         let Some(request) = &mut self.request else { return Err(Ignored::Stale) };
         if attempt < request.first {
             return Err(Ignored::Stale);
         }
         let is_open = request.kind == Kind::Query || self.session.is_some();
-        let is_waiting = matches!(request.stage, Stage::Sent { .. });
-        let is_newest = is_waiting && (node, attempt) == (self.node, self.attempt);
         match reply {
             Reply::Done(answer) if is_open => {
                 request.stage = Stage::Done(Outcome::Done(answer));

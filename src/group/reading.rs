@@ -6,7 +6,7 @@ use crate::replica::Duplicate;
 use crate::state_machine::StateMachine;
 
 /// A second state that stays at the last opening (C21). It takes as much memory as the replica's, and applies each command once more.
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct CertifiedState<S: StateMachine>(Duplicate<S>);
 
 impl<S: StateMachine<Command: Command>> CertifiedState<S> {

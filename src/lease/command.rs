@@ -44,6 +44,17 @@ pub enum Command {
     Expire,
 }
 
+impl Command {
+    /// The [query](crate::member::client#queries) for the holder of a scope. The answer is [`Response::Held`], [`Response::Expired`] or
+    /// [`Response::NotHeld`], at the [table's time](super::Table::now). So a lease can have expired since then.
+    ///
+    /// It acquires the scope for no time. As a command it therefore grants nothing, and gets [`Response::BadDuration`].
+    #[must_use]
+    pub const fn who_holds(scope: Name) -> Self {
+        Self::Acquire { scope, holder: scope, duration: Span::ZERO }
+    }
+}
+
 crate::impl_codec!(enum Command {
     0 => Acquire { scope, holder, duration },
     1 => Renew { scope, token },
@@ -89,7 +100,7 @@ pub enum Response {
         /// The time from which the scope can be granted again.
         free_at: Stamp,
     },
-    /// The scope has no lease with that token any more. Acquire it again.
+    /// The scope has no lease with that token any more. Acquire it again. To a [query](Command::who_holds): the scope is free.
     NotHeld,
     /// The table is full. Try again after a lease was released or removed.
     Full,

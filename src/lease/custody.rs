@@ -294,6 +294,12 @@ impl StateMachine for Custody {
         self.execute(Some(client), at, command)
     }
 
+    /// Answers [`lease::Command::who_holds`].
+    fn answer_query(&self, query: &Command) -> Option<Response> {
+        let Command::Lease(query) = query else { return None };
+        self.table.answer_query(query).map(Response::Lease)
+    }
+
     fn group_begins(&mut self, at: Index) {
         self.table.group_begins(at);
     }

@@ -239,18 +239,23 @@ impl Table {
             Ok(duration) => duration,
             Err(refusal) => return refusal,
         };
-        if let Some(lease) = self.leases.get(&scope).copied() {
-            let Lease { holder, token, expires_at, .. } = lease;
-            let free_at = self.free_at(expires_at);
-            if lease.is_live(self.now) {
-                return Response::Held { holder, token, expires_at };
-            }
-            if self.now < free_at {
-                return Response::Expired { free_at };
+        if let Some(lease) = self.leases.get(&scope) {
+            if let Some(refusal) = self.why_taken(lease) {
+                return refusal;
             }
             self.end(index, scope, Change::Expired);
         }
         self.grant(index, scope, holder, duration)
+    }
+
+    /// Why the scope of this lease cannot be granted now.
+    fn why_taken(&self, lease: &Lease) -> Option<Response> {
+        let Lease { holder, token, expires_at, .. } = *lease;
+        let free_at = self.free_at(expires_at);
+        if lease.is_live(self.now) {
+            return Some(Response::Held { holder, token, expires_at });
+        }
+        (self.now < free_at).then_some(Response::Expired { free_at })
     }
 
     /// Grants a scope that has no lease, if the table has room.
@@ -430,6 +435,13 @@ impl StateMachine for Table {
             Command::Release { scope, token } => self.release(index, scope, token),
             Command::Expire => self.expire(index),
         }
+    }
+
+    /// Answers [`Command::who_holds`].
+    fn answer_query(&self, query: &Command) -> Option<Response> {
+        let Command::Acquire { scope, duration: Span::ZERO, .. } = query else { return None };
+        let lease = self.leases.get(scope);
+        Some(lease.and_then(|it| self.why_taken(it)).unwrap_or(Response::NotHeld))
     }
 
     fn group_begins(&mut self, at: Index) {

@@ -409,6 +409,8 @@ pub enum ConfigError {
     Hybrid(group::ConfigError),
     /// See [`Config::with_state_limit`].
     StateLimit,
+    /// A pool of clients would have no requests, more than the group has sessions, or unsuitable ids.
+    Pool,
 }
 
 impl fmt::Display for ConfigError {
@@ -421,6 +423,7 @@ impl fmt::Display for ConfigError {
             Self::Limits => "use limits that `Limits::within` leaves unchanged, whose `batch_bytes` are at least 176 and at most the other limits of bytes",
             Self::Snapshot => "a snapshot needs room for the first state, 40 bytes for each session, and 49 for each member; raise `snapshot`, or lower `sessions` or `members`",
             Self::StateLimit => return write!(f, "choose a limit of the state from the `snapshot` of the founding to {} bytes", MOST.snapshot),
+            Self::Pool => "give a pool from one to `Limits::sessions` requests, and at most as many ids as `limits::MOST.sessions`, at least one, all different and none the operator's",
             Self::Keys => "give each node a key of its own with `Node::with_key`, and start each member with the key that the group lists for it",
             Self::Unused => "only `Hybrid` members use keys, clients and an operator, only `Raft` ones a read lease, and only `Merging` ones a degraded mode; remove the setting, or choose that mode",
             Self::Capacity { variable, least } => return write!(f, "build the program with {variable}={least} or more"),

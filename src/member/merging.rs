@@ -102,7 +102,7 @@ impl<M: Mode<State: Mergeable>> Member<Merging<M>> {
 
     /// The state with the changes that the log lacks. If it is `None`, this member knows none.
     pub fn unmerged(&self) -> Option<&M::State> {
-        self.mode.degraded.as_ref()?.state()
+        self.mode.unmerged()
     }
 
     /// The document of the last [`Output::Orphaned`]. The member's files keep it until the next one.
@@ -392,6 +392,12 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
     }
     fn take_signed(&mut self, from: Caller, bytes: &[u8], cx: &mut Context<'_>) {
         self.inner.take_signed(from, bytes, cx);
+    }
+    fn take_certified_query(&mut self, from: Caller, query: &[u8], cx: &mut Context<'_>) {
+        self.inner.take_certified_query(from, query, cx);
+    }
+    fn unmerged(&self) -> Option<&M::State> {
+        self.degraded.as_ref()?.state()
     }
     fn recall_commit(&mut self, entry: EntryId, cx: &mut Context<'_>) {
         self.inner.recall_commit(entry, cx);

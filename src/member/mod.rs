@@ -6,7 +6,7 @@
 //! | `Member<Hybrid<S, K>>` | also orders critical commands with PBFT, and [tolerates liars](Hybrid) there |
 //! | `Member<Merging<Raft<S>>>`, `Member<Merging<Hybrid<S, K>>>` | also takes changes without a quorum, and [merges](Merging) them later |
 //!
-//! `S` is your [`State`], and `K` has your [`Keys`]. A [`Client`] sends the commands.
+//! `S` is your [`State`], and `K` has your [`Keys`]. A [`Client`] sends commands and [queries](client#queries).
 //!
 //! # What a host does
 //!
@@ -102,6 +102,7 @@ mod log;
 mod merging;
 mod mode;
 mod proposals;
+mod queries;
 mod raft;
 mod reads;
 mod records;

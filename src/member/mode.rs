@@ -113,6 +113,14 @@ pub(super) trait Drive<S: State, K>: Sized {
     fn take_signed(&mut self, from: Caller, _: &[u8], cx: &mut Context<'_>) {
         cx.reply(from, Reply::Rejected);
     }
+    /// Handles a client's query whose answer `f + 1` members must sign.
+    fn take_certified_query(&mut self, from: Caller, _: &[u8], cx: &mut Context<'_>) {
+        cx.reply(from, Reply::Rejected);
+    }
+    /// The state with the changes that the log lacks, if there are any.
+    fn unmerged(&self) -> Option<&S> {
+        None
+    }
     /// Handles a client's change without a quorum.
     fn take_unmerged(&mut self, from: Caller, _: &[u8], _is_repeated: bool, cx: &mut Context<'_>) {
         cx.reply(from, Reply::Rejected);

@@ -2,6 +2,7 @@
 
 use super::encoded::Encoded;
 use super::mode::Context;
+use super::queries::Queries;
 use super::{Mode, Output, State};
 use crate::bounded::Ring;
 use crate::limits::{Limit, MOST};
@@ -14,6 +15,7 @@ pub(super) struct Reads {
     /// The host's number of the read that begins in this step.
     next: u64,
     begun: Ring<(Read, u64), { MOST.window }>,
+    pub(super) queries: Queries,
 }
 
 impl Context<'_> {
@@ -30,20 +32,32 @@ impl Context<'_> {
     /// Handles an output of the replica about reads.
     pub(super) fn follow_reads<S: State>(
         &mut self,
-        _: &Replica<Encoded<S>>,
+        replica: &Replica<Encoded<S>>,
         output: replica::Output,
     ) {
         let reads = &mut self.waiting.reads;
         match output {
-            replica::Output::Reading { read } => _ = reads.begun.push((read, reads.next)),
-            replica::Output::Readable { read } => self.end_reads(Some(read), Output::Readable),
-            replica::Output::Unreadable { read } => self.end_reads(Some(read), Output::Unreadable),
+            replica::Output::Reading { read } => {
+                let is_query = reads.queries.begin(read);
+                if !is_query {
+                    let _ = reads.begun.push((read, reads.next));
+                }
+            }
+            replica::Output::Readable { read } => {
+                self.end_reads(Some(read), Output::Readable);
+                self.answer_queries(read, replica.state());
+            }
+            replica::Output::Unreadable { read } => {
+                self.end_reads(Some(read), Output::Unreadable);
+                self.give_up_queries(Some(read));
+            }
             _ => {}
         }
     }
 
     pub(super) fn give_up_reads(&mut self) {
         self.end_reads(None, Output::Unreadable);
+        self.give_up_queries(None);
     }
 
     fn end_reads(&mut self, last: Option<Read>, output: fn(u64) -> Output) {

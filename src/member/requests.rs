@@ -16,6 +16,17 @@ use crate::{group, impl_codec};
 /// The most bytes of a critical command. The state of a council has all that wait, and must fit into a message.
 pub(super) const CRITICAL: usize = 8 << 10;
 
+/// Asks a query in the place of a ticket. A [`Guarantee`] follows, and then the query. A program with rules 7 gives a ticket.
+pub(super) const WITH_QUERY: u8 = 4;
+
+/// What the answer to a query promises.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) enum Guarantee {
+    Linearizable,
+    PossiblyStale,
+    Certified,
+}
+
 /// Asks for the [`MemberList`] beside a ticket. A program with rules 7 ignores it.
 pub(super) const WITH_MEMBERS: &[u8] = &[1];
 
@@ -34,13 +45,13 @@ pub(super) struct Attempt {
 }
 
 impl Attempt {
-    /// That of a request which a member makes, or which asks for an end.
+    /// That of a request which a member makes.
     pub(super) const NONE: Self = Self { client: 0, number: 0 };
 }
 
 #[derive(Clone, Copy)]
 pub(super) enum Ask {
-    /// [`WITH_MEMBERS`], [`WITH_END`] or [`WITH_ROOM`] may follow.
+    /// [`WITH_MEMBERS`], [`WITH_END`], [`WITH_ROOM`] or [`WITH_QUERY`] may follow.
     Ticket,
     /// The session's first command follows, if a member has [asked](Reply::Busy) for it.
     Open(Ticket, ClientId),
@@ -138,6 +149,8 @@ pub(super) enum Unfit {
     Grows,
     /// After this change of the members no quorum would run.
     WouldStop,
+    /// The state does not answer this query.
+    NoQuery,
 }
 
 /// The command of the operator.
@@ -165,7 +178,8 @@ impl_codec!(struct Attempt { client, number });
 impl_codec!(struct SignedDecree<P> { client, sequence, salt, decree, proof });
 impl_codec!(enum Change { 0 => Add(node, key), 1 => Remove(node), 2 => Replace { old, new, key } });
 impl_codec!(enum Verdict<R> { 0 => Applied(response), 1 => TooLong, 2 => Said(answer), 3 => Void, 4 => Last(number), 5 => Unfit(why) });
-impl_codec!(enum Unfit { 0 => Invalid, 1 => TooNew, 2 => Grows, 3 => WouldStop });
+impl_codec!(enum Unfit { 0 => Invalid, 1 => TooNew, 2 => Grows, 3 => WouldStop, 4 => NoQuery });
+impl_codec!(enum Guarantee { 0 => Linearizable, 1 => PossiblyStale, 2 => Certified });
 impl_codec!(enum Ask {
     0 => Ticket,
     1 => Open(ticket, session),
@@ -197,6 +211,11 @@ pub(super) fn identity<K: Keys>(config: &Config) -> Digest {
 /// What a member signs for its answer to the request with this name.
 pub(super) fn name_of_answer<K: Keys>(request: Digest, verdict: Encoding<'_>) -> Digest {
     hash::<K>("answer:", encoding!(request; |sink| verdict(sink)))
+}
+
+/// The name of a certified query. With the attempt in it, no answer passes for that of an equal, earlier query.
+pub(super) fn name_of_query<K: Keys>(identity: Digest, attempt: Attempt, query: &[u8]) -> Digest {
+    hash::<K>("query:", encoding!(identity, attempt; |sink| sink.put(query)))
 }
 
 impl<P> SignedDecree<P> {

@@ -1,10 +1,10 @@
 //! Decides what becomes of a client's request.
 
-use super::Mode;
 use super::encoded::{Command, SharedCommand};
 use super::mode::Context;
-use super::requests::{Ask, Caller, Reply, Unfit, WITH_END, WITH_MEMBERS, WITH_ROOM};
+use super::requests::{Ask, Caller, Reply, Unfit, WITH_END, WITH_MEMBERS, WITH_QUERY, WITH_ROOM};
 use super::tickets::{Admission, Tickets};
+use super::{Mode, Status};
 use crate::codec::{Codec, Malformed, decode_all};
 use crate::replica::Request;
 
@@ -12,6 +12,7 @@ use crate::replica::Request;
 #[cfg_attr(not(feature = "alloc"), inline(never))]
 pub(super) fn serve(
     mode: &mut impl Mode,
+    status: Status,
     tickets: &mut Tickets,
     (address, mut bytes): (u64, &[u8]),
     cx: &mut Context<'_>,
@@ -24,6 +25,9 @@ pub(super) fn serve(
     let is_short = bytes.len() <= cx.own.config.longest_command();
     match (ask, admission, is_short, objection) {
         _ if group != cx.own.fingerprint => cx.reply(from, Reply::Foreign),
+        (Ask::Ticket, ..) if bytes.first() == Some(&WITH_QUERY) => {
+            cx.take_query(mode, status, from, bytes.get(1..).unwrap_or_default())?;
+        }
         (Ask::Ticket, ..) if bytes.first() == Some(&WITH_END) => {
             let (_, need): (u8, _) = decode_all(bytes)?;
             mode.serve_end(from, need, cx);

@@ -119,7 +119,7 @@ impl<M: Mode> Member<M> {
                 }
             }
             (Input::Request { from, bytes }, _) => {
-                if serve(mode, tickets, (from, bytes), cx).is_err() {
+                if serve(mode, *status, tickets, (from, bytes), cx).is_err() {
                     cx.event(Event::Ignored { from: crate::pbft::CLIENT, why: Ignored::Malformed });
                 }
             }

@@ -6,7 +6,7 @@ use crate::codec::Malformed;
 use crate::id::EntryId;
 use crate::state_machine::{Position, StateMachine};
 
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct Duplicate<S: StateMachine> {
     state: S,
     sessions: Sessions<S::Response>,

@@ -130,7 +130,9 @@ impl Chain {
     fn ask<R>(&self, node: NodeId, after: u32, offset: usize, cx: &mut Context<'_, R>) {
         let offset = offset.try_into().unwrap_or(u32::MAX);
         let need = NeedEnd { after, newest: self.trust.newest(), offset };
-        if let Some(bytes) = cx.frame(Attempt::NONE, Ask::Ticket, encoding!(WITH_END, need)) {
+        // A pool finds the client by this number. No signed request has the attempt zero.
+        let attempt = Attempt { client: !cx.own.number, number: 0 };
+        if let Some(bytes) = cx.frame(attempt, Ask::Ticket, encoding!(WITH_END, need)) {
             (cx.out)(Output::Send { to: node, bytes });
         }
     }

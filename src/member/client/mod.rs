@@ -1,10 +1,28 @@
 //! The client of a group of [`Member`](super::Member)s, as a machine of the same shape. It stores nothing.
 //!
 //! It has one request under way, repeats it as often as necessary, and reports one [`Outcome`]. Each command takes effect at most once.
+//! With an allocator, a `Pool` has many requests under way.
+//!
+//! # Queries
+//!
+//! A query is a command that the state [answers](crate::StateMachine::answer_query) without applying it. It enters no log and needs no session.
+//!
+//! | request | the answer shows | it needs | a liar |
+//! |---|---|---|---|
+//! | [`Query`](Request::Query) | each command that was answered before the query began, except unmerged ones | a quorum | can forge it |
+//! | [`StaleQuery`](Request::StaleQuery) | one member's state, of any age | one member | can forge it |
+//! | [`CertifiedQuery`](Request::CertifiedQuery) | the state at an opening of a hybrid group | `f + 1` members | can only delay it |
 
 mod chain;
+#[cfg(feature = "alloc")]
+mod hints;
 mod normal;
+#[cfg(feature = "alloc")]
+pub mod pool;
 mod signed;
+
+#[cfg(feature = "alloc")]
+pub use pool::Pool;
 
 use super::buffers::{Encoding, bytes_of};
 use super::encoded::CommandBytes;
@@ -14,13 +32,13 @@ use crate::client::broadcast;
 use crate::codec::Codec;
 use crate::group::{Answer, OPERATOR};
 use crate::id::{ClientId, NodeId};
-use crate::limits::{Limit, MOST};
+use crate::limits::{Limit, MAY_QUERY, MOST};
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::pace::Retry;
 use crate::rng::Rng;
 use crate::time::{Instant, Now, Span};
 use core::fmt;
-use normal::Normal;
+use normal::{Class, Normal};
 use signed::Signing;
 
 /// What a client asks of its group.
@@ -51,6 +69,49 @@ pub enum Request<C> {
         /// The successor's key.
         key: PublicKey,
     },
+    /// A linearizable [query](self#queries). Any member answers it after a read index, or by the leader's [lease](Config::with_read_lease).
+    Query(C),
+    /// A query that any member answers at once, also without a quorum. The answer can be older than an earlier one. That of a
+    /// [`Merging`](super::Merging) member includes its [unmerged](super::Member::unmerged) changes.
+    StaleQuery(C),
+    /// A query whose answer `f + 1` members of a hybrid group have signed. This needs [`Client::with_keys`].
+    ///
+    /// Each member answers from the state at its last [opening](crate::group::Opening), which no liar can change. That state lacks the
+    /// normal commands since then, until a critical command or a long log ends the epoch. Members that lag answer from an earlier opening.
+    /// While clients send such queries, each member keeps a clone of the state, and applies each command to that clone too.
+    CertifiedQuery(C),
+}
+
+impl<C: Codec> Request<C> {
+    const fn needs_keys(&self) -> bool {
+        !matches!(self, Self::Normal(_) | Self::Anyway(_) | Self::Query(_) | Self::StaleQuery(_))
+    }
+
+    /// Its bytes, if a client that signs under this id, or does not sign, may send it.
+    fn encode(&self, config: &Config, signs_as: Option<ClientId>) -> Result<CommandBytes, Refused> {
+        let is_operator = signs_as == Some(OPERATOR);
+        let encode = |most: usize, it: Encoding<'_>| {
+            bytes_of(most.min(config.longest_command()), it).ok_or(Limit::BatchBytes.into())
+        };
+        let command = |most, it: &C| encode(most, &|sink| it.encode(sink));
+        let change = |it: Change| encode(CRITICAL, encoding!(it));
+        match *self {
+            _ if self.needs_keys() && signs_as.is_none() => Err(Refused::Meaningless),
+            Self::Normal(ref it) | Self::Anyway(ref it) => command(usize::MAX, it),
+            Self::Query(ref it) | Self::StaleQuery(ref it) | Self::CertifiedQuery(ref it)
+                if MAY_QUERY =>
+            {
+                command(usize::MAX, it)
+            }
+            Self::Critical(ref it) if !is_operator => command(CRITICAL, it),
+            Self::Add(node, key) if is_operator => change(Change::Add(node, key)),
+            Self::Remove(node) if is_operator => change(Change::Remove(node)),
+            Self::Replace { old, new, key } if is_operator => {
+                change(Change::Replace { old, new, key })
+            }
+            _ => Err(Refused::Meaningless),
+        }
+    }
 }
 
 /// What a host gives a [`Client`].
@@ -60,7 +121,8 @@ pub enum Input<'a, C> {
     /// The deadline has passed. Early and late ticks do no harm.
     Tick,
     /// Begin a request. It is refused with [`Limit::Requests`] while another one is under way, with [`Limit::BatchBytes`] if the command is
-    /// [too long](Config::longest_command), and with [`Refused::Meaningless`] if the client lacks the keys for it.
+    /// [too long](Config::longest_command), and with [`Refused::Meaningless`] if the client lacks the keys for it. Without an
+    /// allocator a query is meaningless too, unless the program is built for [queries](crate::limits::QUERIES).
     Ask(&'a Request<C>),
     /// The bytes of a member's [`Output::Answer`](super::Output::Answer).
     Answer {
@@ -91,11 +153,11 @@ pub enum Output<R> {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[non_exhaustive]
 pub enum Outcome<R> {
-    /// The command has taken effect once, with this response.
+    /// The command has taken effect once, with this response. Or this is the answer to the query.
     Done(R),
     /// One member without a quorum has applied and stored the command. The group merges the change later.
     Unmerged(R),
-    /// The command has taken effect, as in either case above, but its response does not fit into a frame.
+    /// The command has taken effect, as in either case above, but its response does not fit into a frame. Or the answer to the query does not.
     ResponseTooLong,
     /// The change of the members is in force, through this request or an earlier one. A new node may still be [pending](super::Member::pending).
     Changed,
@@ -121,7 +183,8 @@ pub enum Refusal {
     UnknownKey,
     /// The council has refused it, with this answer.
     Council(Answer),
-    /// The command needs a higher [version](crate::StateMachine::command_version) or rules number than the group has.
+    /// The command needs a higher [version](crate::StateMachine::command_version) or rules number than the group has. Or the members
+    /// have a program with rules 7, which takes no queries.
     TooNew,
     /// The state is larger than [its limit](Config::with_state_limit), and the command does not [shrink](crate::StateMachine::shrinks_state) it.
     StateTooLarge,
@@ -129,6 +192,8 @@ pub enum Refusal {
     WouldStop,
     /// The command is [too long](Config::longest_command).
     TooLong,
+    /// The state does not [answer](crate::StateMachine::answer_query) this query, or the members are boards that take no [queries](crate::limits::QUERIES).
+    NoQuery,
 }
 
 impl fmt::Display for Refusal {
@@ -137,10 +202,11 @@ impl fmt::Display for Refusal {
             Self::Unavailable => "no member took the request in time; check that a quorum runs and can be reached, and ask again; if the members were replaced, give the client the present ones with `Config::with_contacts`",
             Self::NoQuorum => "the command needs a quorum, or the member has taken all changes that it may without one; ask again when more members run",
             Self::Invalid => "the members cannot decode the command; give them and the client the same state machine",
-            Self::TooNew => "the command needs a higher version than the group has; upgrade and start the members that `Member::upgrade_held_by` names",
+            Self::TooNew => "the request needs a higher version than the group has; upgrade and start the members that `Member::upgrade_held_by` names",
             Self::StateTooLarge => "the state is larger than its limit; send commands that remove something from it, or give all members a higher limit with `Config::with_state_limit`",
             Self::WouldStop => "after this change no quorum would run; start the members that are down, or remove those first; a new node must run with the key that you give, and with this release",
             Self::TooLong => "the command is longer than `Config::longest_command`; send a shorter one, or found the group with larger frames",
+            Self::NoQuery => "the members do not answer this query; let `StateMachine::answer_query` return a response for it, and build boards with QUORATE_QUERIES",
             Self::OtherConfig => "the members have another configuration; give the client theirs",
             Self::UnknownKey => "the members do not know this client's key; list it with `Config::with_client`",
             Self::Council(Answer::Full | Answer::Overtaken) => "other requests or changes are under way; ask again, and start or remove the nodes that stay in `Member::pending`",
@@ -161,6 +227,7 @@ impl Unfit {
             Self::TooNew => Refusal::TooNew,
             Self::Grows => Refusal::StateTooLarge,
             Self::WouldStop => Refusal::WouldStop,
+            Self::NoQuery => Refusal::NoQuery,
         }
     }
 }
@@ -233,12 +300,16 @@ impl<S: State> Client<S> {
         super::config::check_backend::<S>();
         config.check()?;
         let timeout = config.timeout.times(20).max(Span::secs(10));
-        let own = Own {
+        Self::of(Own {
             config: config.clone(),
             fingerprint: config.fingerprint(),
             number: Rng::new(random).draw(),
             timeout,
-        };
+        })
+    }
+
+    #[inline(always)]
+    fn of(own: Own) -> Result<Self, ConfigError> {
         Ok(Self { normal: Normal::new(&own)?, own, now: Instant::ORIGIN, signing: None })
     }
 
@@ -269,6 +340,55 @@ impl<S: State, K: Keys> Client<S, K> {
         self
     }
 
+    /// Begins a request with these [bytes](Request::encode). No other one may be under way.
+    fn begin(
+        &mut self,
+        now: Now,
+        request: &Request<S::Command>,
+        bytes: CommandBytes,
+        out: &mut dyn FnMut(Output<S::Response>),
+    ) {
+        let cx = &mut Context { now, own: &self.own, out };
+        match (request, self.signing.as_mut().filter(|_| request.needs_keys())) {
+            (Request::CertifiedQuery(_), Some(to)) if MAY_QUERY => to.query(&bytes, cx),
+            (_, Some(to)) => {
+                to.ask(&bytes, cx);
+                to.needs_rules_8 = matches!(request, Request::Replace { .. });
+            }
+            (_, None) => self.normal.ask(bytes, Class::of(request), cx),
+        }
+        self.settle(now, true, out);
+    }
+
+    /// Takes the time, and perhaps an answer.
+    fn advance(
+        &mut self,
+        now: Now,
+        answer: Option<(NodeId, &[u8])>,
+        out: &mut dyn FnMut(Output<S::Response>),
+    ) {
+        let was_idle = self.deadline().is_none();
+        if let Some((from, bytes)) = answer {
+            self.hear(now, from, bytes, out);
+        }
+        self.settle(now, was_idle, out);
+    }
+
+    fn settle(&mut self, now: Now, was_idle: bool, out: &mut dyn FnMut(Output<S::Response>)) {
+        let cx = &mut Context { now, own: &self.own, out };
+        self.now = now.mono;
+        self.normal.settle(cx);
+        if let Some(signing) = &mut self.signing {
+            signing.settle(cx);
+            if was_idle {
+                signing.chain.hurry(cx.own);
+            }
+            if self.normal.deadline().or(signing.deadline()).is_some() {
+                signing.chain.settle(self.normal.nodes(), cx);
+            }
+        }
+    }
+
     fn hear(
         &mut self,
         now: Now,
@@ -289,8 +409,14 @@ impl<S: State, K: Keys> Client<S, K> {
         signing.chain.hear(from, bytes, &signing.keys, cx);
         if signing.chain.trust.nodes != self.own.config.contacts {
             self.own.config.contacts = signing.chain.trust.nodes.clone();
-            let cx = &mut Context { now, own: &self.own, out };
-            self.normal.follow_contacts(cx);
+            self.follow_contacts(now, out);
+        }
+    }
+
+    fn follow_contacts(&mut self, now: Now, out: &mut dyn FnMut(Output<S::Response>)) {
+        let cx = &mut Context { now, own: &self.own, out };
+        self.normal.follow_contacts(cx);
+        if let Some(signing) = &mut self.signing {
             signing.follow_contacts(cx);
         }
     }
@@ -307,50 +433,15 @@ impl<S: State, K: Keys> Machine for Client<S, K> {
         out: &mut X,
     ) -> Result<(), Refused> {
         check_outbox(out, self.max_outputs())?;
-        let is_busy = self.deadline().is_some();
         let now = Now { mono: now.mono.max(self.now), ..now };
         let out = &mut |it| out.push(it);
-        if let Input::Answer { from, bytes } = input {
-            self.hear(now, from, bytes, out);
-        }
-        let cx = &mut Context { now, own: &self.own, out };
-        let encode = |most: usize, it: Encoding<'_>| -> Result<CommandBytes, Limit> {
-            bytes_of(most.min(self.own.config.longest_command()), it).ok_or(Limit::BatchBytes)
-        };
-        let is_operator = self.signing.as_ref().is_some_and(|it| it.id == OPERATOR);
-        match (input, &mut self.signing) {
-            (Input::Tick | Input::Answer { .. }, _) => {}
-            (Input::Ask(_), _) if is_busy => return Err(Limit::Requests.into()),
-            (Input::Ask(Request::Normal(it)), _) => {
-                self.normal.ask(encode(usize::MAX, encoding!(it))?, false, cx);
-            }
-            (Input::Ask(Request::Anyway(it)), _) => {
-                self.normal.ask(encode(usize::MAX, encoding!(it))?, true, cx);
-            }
-            (Input::Ask(Request::Critical(it)), Some(to)) if !is_operator => {
-                to.ask(&encode(CRITICAL, encoding!(it))?, cx);
-            }
-            (Input::Ask(&Request::Add(node, key)), Some(to)) if is_operator => {
-                to.ask(&encode(CRITICAL, encoding!(Change::Add(node, key)))?, cx);
-            }
-            (Input::Ask(&Request::Remove(node)), Some(to)) if is_operator => {
-                to.ask(&encode(CRITICAL, encoding!(Change::Remove(node)))?, cx);
-            }
-            (Input::Ask(&Request::Replace { old, new, key }), Some(to)) if is_operator => {
-                to.ask(&encode(CRITICAL, encoding!(Change::Replace { old, new, key }))?, cx);
-                to.needs_rules_8 = true;
-            }
-            (Input::Ask(_), _) => return Err(Refused::Meaningless),
-        }
-        self.now = cx.now.mono;
-        self.normal.settle(cx);
-        if let Some(signing) = &mut self.signing {
-            signing.settle(cx);
-            if !is_busy {
-                signing.chain.hurry(cx.own);
-            }
-            if self.normal.deadline().or(signing.deadline()).is_some() {
-                signing.chain.settle(self.normal.nodes(), cx);
+        match input {
+            Input::Tick => self.advance(now, None, out),
+            Input::Answer { from, bytes } => self.advance(now, Some((from, bytes)), out),
+            Input::Ask(_) if self.deadline().is_some() => return Err(Limit::Requests.into()),
+            Input::Ask(request) => {
+                let signs_as = self.signing.as_ref().map(|it| it.id);
+                self.begin(now, request, request.encode(&self.own.config, signs_as)?, out);
             }
         }
         Ok(())

@@ -1,15 +1,19 @@
 //! Sends normal commands: the [Raft client](crate::client) with [tickets](crate::member::tickets), and changes without a quorum.
 
-use super::{Context, Outcome, Output, Own, Refusal};
+mod queries;
+
+use super::{Context, Outcome, Output, Own, Refusal, Request};
 use crate::bounded::List;
 use crate::client::{self, Input, What};
 use crate::codec::{Codec, decode_all};
 use crate::id::{ClientId, Index, Members, NodeId, Slot};
-use crate::limits::MOST;
+use crate::limits::{MAY_QUERY, MOST};
 use crate::machine::Machine;
 use crate::member::ConfigError;
 use crate::member::encoded::CommandBytes;
-use crate::member::requests::{Ask, Attempt, MemberList, Reply, Unfit, Verdict, WITH_MEMBERS};
+use crate::member::requests::{
+    Ask, Attempt, Guarantee, MemberList, Reply, Unfit, Verdict, WITH_MEMBERS,
+};
 use crate::member::tickets::Ticket;
 use crate::pace::Retry;
 use crate::time::{Instant, Span};
@@ -20,7 +24,28 @@ const FRESH: Span = Span::secs(1);
 /// A ticket is used for at most so long, because the next one comes with the present members.
 const LONGEST_USE: Span = Span::secs(30);
 
-/// The newest attempt.
+/// The kind of the present request.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) enum Class {
+    Normal,
+    /// A member without a quorum may apply it.
+    Anyway,
+    Query(Guarantee),
+}
+
+impl Class {
+    /// That of a request which needs no keys.
+    pub(super) const fn of<C>(request: &Request<C>) -> Self {
+        match request {
+            Request::Anyway(_) => Self::Anyway,
+            Request::Query(_) => Self::Query(Guarantee::Linearizable),
+            Request::StaleQuery(_) => Self::Query(Guarantee::PossiblyStale),
+            _ => Self::Normal,
+        }
+    }
+}
+
+/// The newest attempt at a command.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 struct Sent {
     place: u8,
@@ -51,12 +76,13 @@ pub(super) struct Normal<R> {
     /// With the place of its member, and until when it is used.
     ticket: Option<(u8, Ticket, Instant)>,
     command: CommandBytes,
-    accepts_unmerged: bool,
+    class: Class,
     /// Whether a member wants to see the command before it opens a session.
     shows_command: bool,
     gives_up_at: Instant,
     sent: Option<Sent>,
-    /// The places of the members without a quorum that have refused the command, and of those that were asked instead.
+    /// The places of the members without a quorum that have refused the command, and of those that were asked instead. For a query:
+    /// those that have refused it or are silent.
     tried: Members,
     /// The places of the members whose tickets are awaited.
     knocked: Members,
@@ -67,6 +93,15 @@ pub(super) struct Normal<R> {
 /// Why a member has rejected a command, by the bytes that follow its reply.
 fn reason_in(bytes: &[u8]) -> Refusal {
     decode_all(bytes).map_or(Refusal::Invalid, Unfit::refusal)
+}
+
+/// What it means that a member is busy at this attempt. A liar could say that for ever, so the client sometimes asks another member.
+const fn when_busy<T>(attempt: u64) -> client::Reply<T> {
+    if attempt.is_multiple_of(4) {
+        client::Reply::NotLeader { leader: None }
+    } else {
+        client::Reply::Busy
+    }
 }
 
 impl<R: Codec> Normal<R> {
@@ -88,7 +123,7 @@ impl<R: Codec> Normal<R> {
             asks_again_at: Instant::ORIGIN,
             ticket: None,
             command: List::new(),
-            accepts_unmerged: false,
+            class: Class::Normal,
             shows_command: false,
             gives_up_at: Instant::ORIGIN,
             sent: None,
@@ -107,14 +142,10 @@ impl<R: Codec> Normal<R> {
         }
     }
 
-    pub(super) fn ask(
-        &mut self,
-        command: CommandBytes,
-        accepts_unmerged: bool,
-        cx: &mut Context<'_, R>,
-    ) {
-        (self.command, self.accepts_unmerged, self.refusal) =
-            (command, accepts_unmerged, Refusal::Unavailable);
+    pub(super) fn ask(&mut self, command: CommandBytes, class: Class, cx: &mut Context<'_, R>) {
+        self.command = command;
+        self.class = class;
+        self.refusal = Refusal::Unavailable;
         self.gives_up_at = cx.now.mono.after(cx.own.timeout);
         self.tried = Members::NONE;
         self.shows_command = false;
@@ -129,7 +160,8 @@ impl<R: Codec> Normal<R> {
             cx.own.config.timeout.times(2),
             self.gives_up_at.since(cx.now.mono),
         );
-        self.step(Input::Ask { work: &(), kind: client::Kind::Command }, cx);
+        let kind = self.guarantee().map_or(client::Kind::Command, |_| client::Kind::Query);
+        self.step(Input::Ask { work: &(), kind }, cx);
     }
 
     fn step(&mut self, input: Input<'_, (), Verdict<R>>, cx: &mut Context<'_, R>) {
@@ -138,10 +170,13 @@ impl<R: Codec> Normal<R> {
         let _ = self.machine.step(cx.now, input, &mut outputs);
         match outputs.pop() {
             Some(client::Output::Send { node: place, attempt: number, what }) => {
+                if let Some(guarantee) = self.guarantee() {
+                    return self.send_query(guarantee, place, number, cx);
+                }
                 // Only a new ticket says whether its member has a quorum.
-                let ticket = self
-                    .ticket
-                    .filter(|it| it.0 == place && cx.now.mono < it.2 && !self.accepts_unmerged);
+                let ticket = self.ticket.filter(|it| {
+                    it.0 == place && cx.now.mono < it.2 && self.class != Class::Anyway
+                });
                 self.send(
                     Sent {
                         place,
@@ -206,6 +241,12 @@ impl<R: Codec> Normal<R> {
         let Some(place) = self.place_of(from).filter(|_| attempt.client == cx.own.number) else {
             return;
         };
+        if MAY_QUERY && attempt.number == queries::FOR_MEMBERS {
+            return self.hear_members(place, reply, rest, cx);
+        }
+        if self.guarantee().is_some() {
+            return self.hear_about_query(place, attempt.number, reply, rest, cx);
+        }
         let newest = self.sent.filter(|it| (it.place, it.number) == (place, attempt.number));
         let reply = match (reply, newest) {
             (_, Some(Sent { stage: Stage::Unmerged(..), .. })) => {
@@ -258,11 +299,7 @@ impl<R: Codec> Normal<R> {
             {
                 client::Reply::Rejected
             }
-            // A liar could say this for ever, so the client sometimes asks another member.
-            (Reply::Busy, _) if attempt.number.is_multiple_of(4) => {
-                client::Reply::NotLeader { leader: None }
-            }
-            (Reply::Busy, _) => client::Reply::Busy,
+            (Reply::Busy, _) => when_busy(attempt.number),
             (Reply::Rejected, _) => {
                 self.refusal = reason_in(rest);
                 client::Reply::Rejected
@@ -285,20 +322,18 @@ impl<R: Codec> Normal<R> {
         let is_waiting = |it: &Sent| it.stage == Stage::Knocking && now < self.gives_up_at;
         let Some(sent) = self.sent.filter(is_waiting) else { return };
         self.ticket = Some((place, ticket, now.after(FRESH)));
-        self.asks_again_at = now.after(LONGEST_USE);
         self.machine.note_departure(now, place);
-        if let Ok(list) = decode_all(members) {
-            self.follow(&list, place, cx);
-        }
+        self.note_members(members, place, cx);
         // The log must not get the command too.
-        let stage = if is_degraded && self.accepts_unmerged && !self.machine.has_lost_attempt() {
-            self.machine.abandon();
-            let mut retry = cx.own.retry();
-            retry.begin(now);
-            Stage::Unmerged(ticket, retry)
-        } else {
-            Stage::Sent
-        };
+        let stage =
+            if is_degraded && self.class == Class::Anyway && !self.machine.has_lost_attempt() {
+                self.machine.abandon();
+                let mut retry = cx.own.retry();
+                retry.begin(now);
+                Stage::Unmerged(ticket, retry)
+            } else {
+                Stage::Sent
+            };
         self.send(Sent { place, stage, ..sent }, cx);
     }
 
@@ -345,13 +380,36 @@ impl<R: Codec> Normal<R> {
         &self.nodes
     }
 
-    /// Takes the members that the one at `by` has listed.
-    fn follow(&mut self, list: &MemberList, by: u8, cx: &mut Context<'_, R>) {
+    #[cfg(feature = "alloc")]
+    pub(super) const fn nodes_as_of(&self) -> Index {
+        self.nodes_as_of
+    }
+
+    /// Takes the members that the one at `by` has listed after a ticket.
+    fn note_members(&mut self, bytes: &[u8], by: u8, cx: &mut Context<'_, R>) {
+        self.asks_again_at = cx.now.mono.after(LONGEST_USE);
+        let Ok(list) = decode_all::<MemberList>(bytes) else { return };
         if cx.own.may_lie() || list.as_of < self.nodes_as_of {
             return;
         }
         self.nodes_as_of = list.as_of;
         self.take_members(&list.nodes, by, cx);
+    }
+
+    /// Takes what other clients have learned, between two requests.
+    #[cfg(feature = "alloc")]
+    pub(super) fn take_hints(&mut self, hints: &super::hints::Hints, cx: &mut Context<'_, R>) {
+        let issuer = |it: &Self| it.nodes.get(usize::from(it.ticket?.0)).copied();
+        let before = issuer(self);
+        if hints.nodes_as_of > self.nodes_as_of {
+            self.nodes_as_of = hints.nodes_as_of;
+            self.take_members(&hints.nodes, u8::MAX, cx);
+        }
+        let first = hints.server.and_then(|it| self.learn(it, u8::MAX, cx));
+        self.machine.prepare(first, cx.own.config.timeout, cx.own.timeout);
+        if issuer(self) != before {
+            self.ticket = None;
+        }
     }
 
     /// Takes the new contacts of a client with keys.

@@ -3,6 +3,8 @@
 //! A client that `f + 1` members have called crowded asks for room before it signs a command, until `f + 1` have some. One of them is correct,
 //! so liars neither hold a client back nor let it in. After half of its time it gives up, because the command needs the other half.
 
+mod queries;
+
 use super::chain::Chain;
 use super::{Context, Outcome, Output, Own, Refusal};
 use crate::bounded::{List, Map};
@@ -62,6 +64,8 @@ enum Awaits {
     /// Room for the command, which these members have.
     Room(Members),
     Verdict,
+    /// The answer to a query.
+    Answer,
 }
 
 /// A client asks a crowded group for room once in so many election timeouts.
@@ -185,7 +189,7 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
         let awaits = match round.awaits {
             Awaits::Number(_) => Awaits::Number(Map::new()),
             Awaits::Room(_) => Awaits::Room(Members::NONE),
-            Awaits::Verdict => Awaits::Verdict,
+            other @ (Awaits::Verdict | Awaits::Answer) => other,
         };
         self.broadcast(Round { awaits, ..round }, cx);
     }
@@ -197,7 +201,7 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
             Awaits::Room(_) => {
                 config(cx.own, timeout.times(BETWEEN_KNOCKS), left.minus(cx.own.timeout.divided(2)))
             }
-            Awaits::Number(_) | Awaits::Verdict => config(cx.own, timeout, left),
+            Awaits::Number(_) | Awaits::Verdict | Awaits::Answer => config(cx.own, timeout, left),
         });
         self.round = Some(round);
         self.step(Input::Ask { work: (), kind: Kind::Command }, cx);
@@ -211,11 +215,14 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
             Some(broadcast::Output::Send { to, .. }) => {
                 let to = match &round.awaits {
                     Awaits::Room(given) => to.minus(*given),
-                    Awaits::Number(_) | Awaits::Verdict => to,
+                    Awaits::Number(_) | Awaits::Verdict | Awaits::Answer => to,
                 };
                 for node in to.iter().filter_map(|it| cx.own.config.contacts.get(it.position())) {
                     (cx.out)(Output::Send { to: node.id, bytes: round.frame.clone() });
                 }
+            }
+            Some(broadcast::Output::Done(broadcast::Outcome::Done(it))) if round.is_query() => {
+                self.end(queries::outcome_of(it.answer), cx);
             }
             Some(broadcast::Output::Done(broadcast::Outcome::Done(it))) => {
                 self.conclude(it.answer, cx);
@@ -278,15 +285,17 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
                 }
                 return;
             }
-            // These have no signature, so they end only a question.
-            (Reply::Foreign, _, Awaits::Number(_)) => Err(Refusal::OtherConfig),
+            // These have no signature, so they end only a question or a query.
+            (Reply::Foreign, _, Awaits::Number(_) | Awaits::Answer) => Err(Refusal::OtherConfig),
+            (Reply::Ticket { .. }, _, Awaits::Answer) => Err(Refusal::TooNew),
+            (Reply::Rejected, _, Awaits::Answer) => Err(Refusal::NoQuery),
             (Reply::Rejected, _, Awaits::Number(_)) => Err(Refusal::UnknownKey),
             (Reply::Signed, Some(Verdict::Last(number)), Awaits::Number(numbers)) => {
                 let _ = numbers.insert(from, number);
                 self.adopt_number(quorum::correct(contacts.len()), cx);
                 return;
             }
-            (Reply::Signed, Some(verdict), Awaits::Verdict) => Ok(verdict),
+            (Reply::Signed, Some(verdict), Awaits::Verdict | Awaits::Answer) => Ok(verdict),
             _ => return,
         };
         // The signature names the request, so the answer needs no position.

@@ -12,6 +12,7 @@ mod keyring;
 pub(super) mod liar;
 mod messages;
 mod newcomers;
+mod queries;
 mod recall;
 mod recovery;
 mod roll_call;
@@ -98,6 +99,7 @@ pub struct Hybrid<S: State, K: Keys> {
     /// What the group wants of the council.
     errands: messages::Errands,
     agreement: Agreement<K::Proof>,
+    second: queries::Second<S>,
 }
 
 /// How far a member takes part.
@@ -306,6 +308,10 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
         self.serve_client(from, bytes, cx);
     }
 
+    fn take_certified_query(&mut self, from: Caller, query: &[u8], cx: &mut Context<'_>) {
+        self.serve_query(from, query, cx);
+    }
+
     fn settle(&mut self, cx: &mut Context<'_>) {
         for _ in 0..TURNS {
             self.advance_phase(cx);
@@ -322,6 +328,7 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
         if self.has_log() {
             self.look_for_later_members(cx);
         }
+        self.follow_openings(cx);
         self.answer_operator(cx);
         self.answer_applied(cx);
     }

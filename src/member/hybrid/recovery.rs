@@ -210,6 +210,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             generations: Generations::new(seated_in.unwrap_or(0), &own.config),
             phase: seated_in.map_or(Phase::Outside(Questions::default()), |_| Phase::Beginning(0)),
             has_joined: false,
+            second: super::queries::Second::new(),
             agreement: own.config.agreement::<S, _>(me),
             errands: Errands::default(),
             fragments: Fragments::new(),

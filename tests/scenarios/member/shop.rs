@@ -121,6 +121,15 @@ impl StateMachine for Shop {
         self.stock
     }
 
+    /// The stock, or the number of likes.
+    fn answer_query(&self, query: &Command) -> Option<u64> {
+        match query {
+            Command::Stock(0) => Some(self.stock),
+            Command::Unlike(by) if by.is_empty() => Some(self.likes.len() as u64),
+            _ => None,
+        }
+    }
+
     fn newest_version() -> u32 {
         if RELEASE.get() == Release::Second { 2 } else { 1 }
     }

@@ -1,6 +1,6 @@
 //! Counts the situations that runs of whole members reach.
 
-use super::ledger::{Command, Ledger};
+use super::ledger::{Command, Ledger, Response};
 use quorate::__private::sandbox::{Note, Setting};
 use quorate::Event;
 use quorate::member::client::{Outcome, Refusal, Request};
@@ -32,6 +32,10 @@ impl Marks {
             Note::Fragment => "fragments",
             Note::Image => "images",
             Note::Read(..) => "reads",
+            Note::Asked(_, Request::Query(_)) => "linearizable queries",
+            Note::Asked(_, Request::StaleQuery(_)) => "possibly stale queries",
+            Note::Asked(_, Request::CertifiedQuery(_)) => "certified queries",
+            Note::Ended(_, Outcome::Done(Response::List(_))) => "queries answered",
             Note::Ended(_, Outcome::Done(_)) => "commands answered",
             Note::Ended(_, Outcome::Unmerged(_)) => "commands answered without a quorum",
             Note::Ended(_, Outcome::Changed) => "generations",

@@ -96,12 +96,14 @@ pub(super) enum Command {
     Shrink,
     /// Claims to shrink the state, and changes nothing.
     Nibble,
+    /// Changes nothing. As a query, its answer names the list.
+    Show,
 }
 
 quorate::impl_codec!(enum Command {
     0 => List(number, padding), 1 => Count(number), 2 => Merge(part), 3 => Write(number, text),
     4 => Acquire { holder, millis }, 5 => Expire, 6 => Resize(bytes), 7 => Recite(bytes), 8 => Shrink,
-    9 => ListNovel(number), 10 => ListRisky(number), 11 => Nibble,
+    9 => ListNovel(number), 10 => ListRisky(number), 11 => Nibble, 12 => Show,
 });
 
 /// A liar knows no type, and answers with the eight bytes of a zero. So those are a response.
@@ -109,26 +111,32 @@ quorate::impl_codec!(enum Command {
 pub(super) enum Response {
     Number(u64),
     Long(Padding),
+    List(Head),
 }
+
+/// Begins the encoding of [`Response::List`].
+const LIST: u64 = u64::MAX - 1;
 
 impl Codec for Response {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         match *self {
             Self::Number(it) => it.encode(sink),
             Self::Long(it) => (u64::MAX, it).encode(sink),
+            Self::List(it) => (LIST, it).encode(sink),
         }
     }
 
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         match u64::decode(bytes)? {
             u64::MAX => Padding::decode(bytes).map(Self::Long),
+            LIST => Head::decode(bytes).map(Self::List),
             number => Ok(Self::Number(number)),
         }
     }
 }
 
 /// Names a list.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Head {
     digest: u64,
     pub(super) length: u64,
@@ -245,13 +253,17 @@ impl StateMachine for Ledger {
                 true
             }
             Command::Recite(bytes) => return Response::Long(Padding(bytes.min(self.most_padding))),
-            Command::Nibble => true,
+            Command::Nibble | Command::Show => true,
             Command::Shrink => {
                 self.padding = Padding(0);
                 document.remove_all(at, &TEXTS, |_| true).is_ok()
             }
         };
         Response::Number(has_worked.into())
+    }
+
+    fn answer_query(&self, query: &Command) -> Option<Response> {
+        (*query == Command::Show).then_some(Response::List(self.head))
     }
 
     fn leader_changed(&mut self, at: Position) {

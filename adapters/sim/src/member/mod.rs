@@ -5,7 +5,7 @@
 //! | M1 | no command takes effect twice |
 //! | M2 | no command takes effect that was refused, or never sent |
 //! | M3 | all members apply the same commands, and each answered one stays at the place that its answer names |
-//! | M4 | a read shows all that was answered or read before it began |
+//! | M4 | a read or a linearizable query shows all that was answered or read before it began |
 //! | M5 | a change that was answered without a quorum is merged, unless its member is removed, erased or lost |
 //! | M6 | no correct member stops, leaves unasked, or cannot start from its files |
 //! | M7 | no correct member is accused |
@@ -13,6 +13,7 @@
 //! | M9 | after the faults, changes end, commands are answered, the state fits again, members reach one state, and one with erased files stops |
 //! | M10 | no two clients hold the lease at once, each counting from when it sent its request |
 //! | M11 | the group's version does not rise while a founder has the first release |
+//! | M14 | a query shows a list that the group keeps: with liars, a certified one does |
 //!
 //! M9 is *healing*: each goal has a bound that follows from the timeouts, the round trips, the bytes and the bandwidth. The others are
 //! *safety*. With liars, M1 to M3 and M10 are about critical commands and the commands before them, and M4 and M5 are not promised.
@@ -23,6 +24,7 @@ mod ledger;
 #[cfg(test)]
 mod limits;
 mod oracle;
+mod queries;
 pub(crate) mod run;
 #[cfg(test)]
 mod tests;

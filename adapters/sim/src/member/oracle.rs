@@ -1,6 +1,7 @@
 //! The oracle of safety. It compares what clients were told with the states of correct members: the guarantees M1 to M5, and M10.
 
 use super::ledger::{Command, Ledger, Listed, Novel, Response};
+use super::queries::Queries;
 use quorate::__private::sandbox::{CLIENTS, Exception, Finding, Note};
 use quorate::StateMachine;
 use quorate::id::NodeId;
@@ -47,6 +48,7 @@ pub(super) struct Oracle {
     /// How much of it answers and reads have shown; and that figure when each read began.
     shown: u64,
     reads: BTreeMap<u64, u64>,
+    queries: Queries,
     /// The nodes whose unmerged changes may be lost with them.
     gone: Vec<NodeId>,
 }
@@ -58,6 +60,7 @@ impl Oracle {
     }
 
     pub(super) fn note(&mut self, now: Instant, node: NodeId, note: &Note<Ledger>) -> Verdict {
+        self.queries.note(note, self.has_liars, &mut self.shown)?;
         match note {
             Note::Lies => self.has_liars = true,
             Note::Erased | Note::Lost | Note::Dismissed => self.gone.push(node),
@@ -181,6 +184,7 @@ impl Oracle {
 
     /// Checks a state at the end of a run. [`applied`](Self::applied) has seen it.
     pub(super) fn is_complete(&self, state: &Ledger) -> Verdict {
+        self.queries.are_kept_by(state)?;
         for (number, sent) in &self.sent {
             let Sent { is_counter, outcome, by, .. } = *sent;
             let place = sent.place.filter(|it| *it < state.head.length);

@@ -106,6 +106,7 @@ impl Workload {
                 }
             }
             Purpose::Shrink => Command::Shrink,
+            Purpose::Query => Command::Show,
         }
     }
 }

@@ -12,7 +12,10 @@ use crate::member::hybrid::council::Subject;
 use crate::member::hybrid::ends::End;
 use crate::member::hybrid::keyring::{Keyring, payload_digest, state_digest};
 use crate::member::hybrid::messages::Topic;
-use crate::member::requests::{Ask, Attempt, Reply, SignedDecree, identity, name_of_answer};
+use crate::member::requests::{
+    Ask, Attempt, Guarantee, Reply, SignedDecree, WITH_QUERY, identity, name_of_answer,
+    name_of_query,
+};
 use crate::member::sandbox::{SandboxKeys, TestKeys};
 use crate::member::{Config, Keys};
 use crate::pbft::{self, Message, Scope, Statement};
@@ -136,8 +139,16 @@ impl Forger {
 
     /// The answer to a signed request.
     pub(in crate::member) fn answer(&self, request: &[u8], verdict: &[u8]) -> Option<Vec<u8>> {
-        let ((_, attempt, _), it): SignedRequest = decode_all(request).ok()?;
-        let name = name_of_answer::<TestKeys>(self.ring.name_of(&it), &|sink| sink.put(verdict));
+        let mut rest = request;
+        let (_, attempt, ask): (u64, Attempt, Ask) = Codec::decode(&mut rest).ok()?;
+        let request = match ask {
+            Ask::Ticket => {
+                let query = rest.strip_prefix(&*encoded(&(WITH_QUERY, Guarantee::Certified)))?;
+                name_of_query::<TestKeys>(self.ring.scope.configuration, attempt, query)
+            }
+            _ => self.ring.name_of(&decode_all(rest).ok()?),
+        };
+        let name = name_of_answer::<TestKeys>(request, &|sink| sink.put(verdict));
         Some(
             [&encoded(&(attempt, Reply::Signed, self.ring.keys.sign(name.bytes()))), verdict]
                 .concat(),

@@ -17,6 +17,8 @@ pub enum Action {
     Burst,
     /// A member begins a linearizable read.
     Read,
+    /// A client sends a query.
+    Query,
     /// A client starts anew.
     RenewClient,
     /// Up to two election timeouts pass.
@@ -70,13 +72,14 @@ pub enum Action {
 }
 
 /// Each action with the number of bytes that choose it.
-const SHARES: [(Action, u8); 31] = [
+const SHARES: [(Action, u8); 32] = [
     (Action::Normal, 46),
     (Action::Critical, 26),
     (Action::Anyway, 26),
     (Action::Acquire, 12),
     (Action::Burst, 4),
-    (Action::Read, 16),
+    (Action::Read, 6),
+    (Action::Query, 10),
     (Action::RenewClient, 8),
     (Action::Wait, 28),
     (Action::WaitLong, 4),

@@ -9,7 +9,7 @@ use crate::member::Mode;
 use crate::member::client::{self, Request};
 use crate::member::mode::CommandOf;
 
-/// Makes a normal, a critical or a mergeable request of a command.
+/// Makes a request of one kind of a command.
 pub(super) type Class<M> = fn(CommandOf<M>) -> Request<CommandOf<M>>;
 
 impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
@@ -54,6 +54,26 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         }
         let result = self.group.step_user(user, client::Input::Ask(&request));
         result.map_or(Ok(()), |()| self.note(NodeId::ZERO, &Note::Asked(user, request)))
+    }
+
+    /// A client sends a query of some kind. Sometimes all do so in turn, between commands.
+    pub(super) fn query(&mut self, first: usize, choice: u8) -> Result<(), Finding> {
+        let class: Class<M> = match choice % 4 {
+            0 => Request::StaleQuery,
+            1 | 2 if Self::is_hybrid() => Request::CertifiedQuery,
+            _ => Request::Query,
+        };
+        self.command(first, Purpose::Query, choice, class)?;
+        for nth in 0..choice.saturating_sub(192) / 4 {
+            self.pass(self.millis(choice.saturating_sub(192).into()))?;
+            let user = usize::from(nth) % OPERATOR;
+            if user == first {
+                self.command(user, Purpose::Any, choice, Self::any_class(nth))?;
+            } else {
+                self.command(user, Purpose::Query, choice, class)?;
+            }
+        }
+        Ok(())
     }
 
     /// One client asks for the lease. Sometimes all do so in turn, again and again.

@@ -219,6 +219,7 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
                 self.note(self.group.node_at(at), &Note::Reading(number))?;
                 let _ = self.group.step(at, Input::Read(number));
             }
+            Action::Query => self.query(user, choice)?,
             Action::RenewClient => self.renew(user),
             Action::Wait => self.pass(self.millis(number))?,
             Action::WaitLong => self.pass(self.millis(number).times(16))?,

@@ -70,6 +70,8 @@ pub enum Purpose {
     Grow,
     /// It undoes all of that.
     Shrink,
+    /// The state answers it as a query.
+    Query,
 }
 
 /// Supplies the commands of a schedule, and judges what comes of them.
