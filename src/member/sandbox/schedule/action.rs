@@ -19,6 +19,10 @@ pub enum Action {
     Read,
     /// A client sends a query.
     Query,
+    /// A host proposes commands to its own member.
+    Propose,
+    /// The leader's host hands leadership over.
+    Transfer,
     /// A client starts anew.
     RenewClient,
     /// Up to two election timeouts pass.
@@ -72,16 +76,18 @@ pub enum Action {
 }
 
 /// Each action with the number of bytes that choose it.
-const SHARES: [(Action, u8); 32] = [
-    (Action::Normal, 46),
+const SHARES: [(Action, u8); 34] = [
+    (Action::Normal, 34),
+    (Action::Propose, 14),
+    (Action::Transfer, 2),
     (Action::Critical, 26),
-    (Action::Anyway, 26),
+    (Action::Anyway, 24),
     (Action::Acquire, 12),
     (Action::Burst, 4),
     (Action::Read, 6),
     (Action::Query, 10),
     (Action::RenewClient, 8),
-    (Action::Wait, 28),
+    (Action::Wait, 26),
     (Action::WaitLong, 4),
     (Action::Quiet, 1),
     (Action::StartAll, 12),
