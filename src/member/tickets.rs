@@ -54,29 +54,34 @@ impl Tickets {
         Attempt { client, number }: Attempt,
         (run, ticket): Ticket,
     ) -> Admission {
-        let is_new = self.clients.get(&client).is_none();
-        if run != self.run || ticket > self.issued || (is_new && ticket <= self.floor) {
+        if run != self.run || ticket > self.issued {
             return Admission::Forgotten;
         }
-        if is_new && self.clients.is_full() {
-            let oldest = self.clients.iter().min_by_key(|it| it.1.heard_at).map(|it| *it.0);
-            self.floor = oldest
-                .and_then(|it| self.clients.remove(&it))
-                .map_or(0, |it| it.ticket)
-                .max(self.floor);
-        }
-        match self.clients.or_insert(client, Remembered::default()) {
+        let heard_at = self.issued;
+        let known = match self.clients.get_mut(&client) {
+            Some(it) => Some(it),
+            None if ticket <= self.floor => return Admission::Forgotten,
+            None => self.remember(client),
+        };
+        match known {
             Some(it) if number > it.attempt => {
-                *it = Remembered {
-                    attempt: number,
-                    ticket: ticket.max(it.ticket),
-                    heard_at: self.issued,
-                };
+                *it = Remembered { attempt: number, ticket: ticket.max(it.ticket), heard_at };
                 Admission::First
             }
             Some(it) if number == it.attempt => Admission::Repeated,
             _ => Admission::Overtaken,
         }
+    }
+
+    /// Makes a place for a new client. A full table forgets the one that was silent for longest.
+    #[cold]
+    fn remember(&mut self, client: u64) -> Option<&mut Remembered> {
+        if self.clients.is_full() {
+            let oldest = self.clients.iter().min_by_key(|it| it.1.heard_at).map(|it| *it.0);
+            let forgotten = oldest.and_then(|it| self.clients.remove(&it));
+            self.floor = self.floor.max(forgotten.map_or(0, |it| it.ticket));
+        }
+        self.clients.or_insert(client, Remembered::default())
     }
 }
 

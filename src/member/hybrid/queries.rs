@@ -15,7 +15,7 @@ use crate::member::{Keys, State};
 use crate::state_machine::StateMachine;
 use crate::time::Instant;
 
-/// A member drops its second state once no query has needed it for so many election timeouts.
+/// A member drops its second state once no query has needed it for so many election timeouts: by default for ten minutes.
 const KEPT_FOR: u64 = 4_000;
 
 /// It has no element while no client queries.

@@ -17,6 +17,8 @@ mod long_merges;
 mod merging;
 mod newcomers;
 mod outcomes;
+mod pool;
+mod queries;
 mod raft;
 mod repetitions;
 mod replacements;
