@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 /// What a wrapper keeps from the user's state, each with its reason.
-const KEPT: [(&str, &str); 10] = [
+const KEPT: [(&str, &str); 11] = [
     // It has the bytes of a command, so it needs no estimate.
     ("Encoded", "weight"),
     // It has a number for a state without one, and sets that of the state.
@@ -19,6 +19,8 @@ const KEPT: [(&str, &str); 10] = [
     ("*", "raised_limit"),
     // It is hidden. Only the charter of a `Member` has it, and nothing wraps that.
     ("*", "council_epoch"),
+    // Only a `Member` takes such queries, and it asks the user's state itself. A server asks `Service::answer`.
+    ("*", "answer_query"),
 ];
 
 fn root() -> PathBuf {

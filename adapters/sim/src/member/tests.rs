@@ -20,7 +20,7 @@ fn a_few_seeds_keep_the_guarantees_and_reach_what_matters() {
         assert_eq!(report.violation, None, "seed {seed}");
         marks.add(&report.marks);
     }
-    let needed = "view changes,evidence,states fetched,fragments,images,generations,twins,misled,reads,without a quorum,two outputs,that left,proposals done,applied commands,transfers of";
+    let needed = "view changes,evidence,states fetched,fragments,images,generations,twins,misled,reads,without a quorum,two outputs,that left,proposals done,applied commands,transfers of,certified queries,queries answered";
     needed.split(',').for_each(|it| assert!(marks.lines().contains(it), "{it}"));
     assert_eq!(run(3, None, false).hash, run(3, None, true).hash);
 }
@@ -108,6 +108,31 @@ fn a_read_behind_an_answer_or_another_read_is_noticed() {
         assert_eq!(violated(&notes, &[]), Some("M4"));
         notes.swap(2, 3);
         assert_eq!(violated(&notes, &[]), None);
+    }
+}
+
+#[test]
+fn a_query_that_is_stale_forged_or_undone_is_noticed() {
+    let kept = ledger(&[(1, true)], 0);
+    let shows = |state: &Ledger| Note::Ended(1, Outcome::Done(Response::List(state.head)));
+    let forged = Note::Ended(1, Outcome::Done(Response::Number(0)));
+    for (has_liars, query, end, name) in [
+        (false, Request::Query(Command::Show), shows(&kept), None),
+        (false, Request::Query(Command::Show), shows(&Ledger::new(0)), Some("M4")),
+        (false, Request::StaleQuery(Command::Show), shows(&Ledger::new(0)), None),
+        (false, Request::StaleQuery(Command::Show), shows(&ledger(&[(2, true)], 0)), Some("M14")),
+        (true, Request::Query(Command::Show), forged.clone(), None),
+        (true, Request::CertifiedQuery(Command::Show), shows(&kept), None),
+        (true, Request::CertifiedQuery(Command::Show), forged, Some("M14")),
+    ] {
+        let notes = [
+            if has_liars { Note::Lies } else { Note::Stepped },
+            Note::Asked(0, Request::Critical(Command::List(1, Padding(0)))),
+            Note::Ended(0, Outcome::Done(Response::Number(0))),
+            Note::Asked(1, query),
+            end,
+        ];
+        assert_eq!(violated(&notes, std::slice::from_ref(&kept)), name, "{notes:?}");
     }
 }
 
