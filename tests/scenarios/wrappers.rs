@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 /// What a wrapper keeps from the user's state, each with its reason.
-const KEPT: [(&str, &str); 11] = [
+const KEPT: [(&str, &str); 13] = [
     // It has the bytes of a command, so it needs no estimate.
     ("Encoded", "weight"),
     // It has a number for a state without one, and sets that of the state.
@@ -19,8 +19,10 @@ const KEPT: [(&str, &str); 11] = [
     ("*", "raised_limit"),
     // It is hidden. Only the charter of a `Member` has it, and nothing wraps that.
     ("*", "council_epoch"),
-    // Only a `Member` takes such queries, and it asks the user's state itself. A server asks `Service::answer`.
-    ("*", "answer_query"),
+    // A `Member` asks the user's state itself. The other two run only in servers, which ask `Service::answer`.
+    ("Encoded", "answer_query"),
+    ("State", "answer_query"),
+    ("Watched", "answer_query"),
 ];
 
 fn root() -> PathBuf {

@@ -139,6 +139,13 @@ impl<L: StateMachine> StateMachine for Beside<L> {
     }
 
     #[inline]
+    fn answer_query(&self, query: &Self::Command) -> Option<Self::Response> {
+        match query {
+            Extended::First(query) => self.first.answer_query(query).map(Extended::First),
+            Extended::Second(query) => self.data.answer_query(query).map(Extended::Second),
+        }
+    }
+
     fn weight(command: &Self::Command) -> u64 {
         match command {
             Extended::First(command) => L::weight(command),
