@@ -138,7 +138,6 @@ impl<L: StateMachine> StateMachine for Beside<L> {
         }
     }
 
-    #[inline]
     fn answer_query(&self, query: &Self::Command) -> Option<Self::Response> {
         match query {
             Extended::First(query) => self.first.answer_query(query).map(Extended::First),
@@ -146,6 +145,7 @@ impl<L: StateMachine> StateMachine for Beside<L> {
         }
     }
 
+    #[inline]
     fn weight(command: &Self::Command) -> u64 {
         match command {
             Extended::First(command) => L::weight(command),
