@@ -19,6 +19,8 @@ mod merging;
 mod newcomers;
 mod outcomes;
 mod proposals;
+mod pool;
+mod queries;
 mod raft;
 mod repetitions;
 mod replacements;

@@ -138,6 +138,13 @@ impl<L: StateMachine> StateMachine for Beside<L> {
         }
     }
 
+    fn answer_query(&self, query: &Self::Command) -> Option<Self::Response> {
+        match query {
+            Extended::First(query) => self.first.answer_query(query).map(Extended::First),
+            Extended::Second(query) => self.data.answer_query(query).map(Extended::Second),
+        }
+    }
+
     #[inline]
     fn weight(command: &Self::Command) -> u64 {
         match command {

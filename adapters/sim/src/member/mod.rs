@@ -5,7 +5,7 @@
 //! | M1 | no command takes effect twice |
 //! | M2 | no command takes effect that was refused, or never sent |
 //! | M3 | all members apply the same commands, and each answered one stays at the place that its answer names |
-//! | M4 | a read shows all that was answered or read before it began |
+//! | M4 | a read or a linearizable query shows all that was answered or read before it began |
 //! | M5 | a change that was answered without a quorum is merged, unless its member is removed, erased or lost |
 //! | M6 | no correct member stops, leaves unasked, or cannot start from its files |
 //! | M7 | no correct member is accused |
@@ -15,6 +15,7 @@
 //! | M11 | the group's version does not rise while a founder has the first release |
 //! | M12 | each proposal and each transfer gets one outcome, and the proposals of a host end and take effect in their order |
 //! | M13 | a member reports each command that it applies, once and in its order, or that its state is restored |
+//! | M14 | a query shows a list that the group keeps: with liars, a certified one does |
 //!
 //! M9 is *healing*: each goal has a bound that follows from the timeouts, the round trips, the bytes and the bandwidth. The others are
 //! *safety*. With liars, M1 to M3 and M10 are about critical commands and the commands before them, and M4 and M5 are not promised.
@@ -25,6 +26,7 @@ mod ledger;
 #[cfg(test)]
 mod limits;
 mod oracle;
+mod queries;
 pub(crate) mod run;
 #[cfg(test)]
 mod tests;

@@ -17,6 +17,8 @@ pub enum Action {
     Burst,
     /// A member begins a linearizable read.
     Read,
+    /// A client sends a query.
+    Query,
     /// A host proposes commands to its own member.
     Propose,
     /// The leader's host hands leadership over.
@@ -74,7 +76,7 @@ pub enum Action {
 }
 
 /// Each action with the number of bytes that choose it.
-const SHARES: [(Action, u8); 33] = [
+const SHARES: [(Action, u8); 34] = [
     (Action::Normal, 34),
     (Action::Propose, 14),
     (Action::Transfer, 2),
@@ -82,7 +84,8 @@ const SHARES: [(Action, u8); 33] = [
     (Action::Anyway, 24),
     (Action::Acquire, 12),
     (Action::Burst, 4),
-    (Action::Read, 16),
+    (Action::Read, 6),
+    (Action::Query, 10),
     (Action::RenewClient, 8),
     (Action::Wait, 26),
     (Action::WaitLong, 4),

@@ -232,6 +232,7 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
                 self.note(self.group.node_at(at), &Note::Reading(number))?;
                 let _ = self.group.step(at, Input::Read(number));
             }
+            Action::Query => self.query(user, choice)?,
             Action::Propose => self.propose(at, choice)?,
             Action::Transfer => self.transfer(at)?,
             Action::RenewClient => self.renew(user),
