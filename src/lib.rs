@@ -102,6 +102,10 @@ pub mod __private {
         pub use crate::rules::agreement::*;
     }
 
+    pub mod backup {
+        pub use crate::replica::backup::{HIGHEST_FLOOR, MARGIN, RESTORED, first_position_above};
+    }
+
     pub mod certificates {
         pub use crate::certificates::*;
     }

@@ -21,11 +21,28 @@ const FOUNDING: u8 = 0x40;
 
 #[derive(Clone, Copy)]
 enum Message {
-    Order { act: u64, order: Order },
-    Report { act: u64, round: Round, stage: Stage },
+    /// `origin` is the sender's [mark](super::backup::Origin::mark).
+    Order {
+        act: u64,
+        order: Order,
+        origin: u64,
+    },
+    Report {
+        act: u64,
+        round: Round,
+        stage: Stage,
+    },
+    /// The founder has another origin, and obeys no order of this act.
+    OtherOrigin {
+        act: u64,
+    },
 }
 
-crate::impl_codec!(enum Message { 0 => Order { act, order }, 1 => Report { act, round, stage } });
+crate::impl_codec!(enum Message {
+    0 => Order { act, order, origin },
+    1 => Report { act, round, stage },
+    2 => OtherOrigin { act },
+});
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 struct Pending {
@@ -50,8 +67,9 @@ fn is_founder(own: &Own, node: NodeId) -> bool {
     slot_among(&own.config.founders, node).is_some()
 }
 
+/// A founder with a backup waits also if its host has dropped the option since.
 fn waits_for_act(own: &Own) -> bool {
-    own.config.founds_explicitly && is_founder(own, own.node)
+    (own.config.founds_explicitly || own.origin.mark() != 0) && is_founder(own, own.node)
 }
 
 /// What the head of a frame about the founding has in the place of [`Own::group`].
@@ -157,7 +175,15 @@ impl Founding {
     ) -> Result<(), Malformed> {
         match decode_all(bytes)? {
             _ if !is_founder(cx.own, from) => return Err(Malformed),
-            Message::Order { act, order } => {
+            Message::Order { act, origin, .. } if origin != cx.own.origin.mark() => {
+                send(from, Message::OtherOrigin { act }, cx);
+            }
+            Message::OtherOrigin { act } => {
+                if self.pending.as_ref().is_some_and(|it| it.number == act) {
+                    self.end(Err(NotFounded::OtherBackup(from)), cx);
+                }
+            }
+            Message::Order { act, order, .. } => {
                 if let Some(stage) = self.obey(order, cx) {
                     send(from, Message::Report { act, round: order.round, stage }, cx);
                 }
@@ -216,7 +242,11 @@ impl Founding {
         }
         let me = cx.own.node;
         for (to, order) in pending.act.orders().filter(|it| it.0 != me) {
-            send(to, Message::Order { act: pending.number, order }, cx);
+            send(
+                to,
+                Message::Order { act: pending.number, order, origin: cx.own.origin.mark() },
+                cx,
+            );
         }
         let own_order = pending.act.orders().find(|it| it.0 == me);
         if let Some((_, order)) = own_order

@@ -69,6 +69,11 @@ pub enum Input<'a> {
     /// Hand leadership over to this voter. Only the leader takes this, and one at a time. It takes no command meanwhile, for at most an
     /// election timeout. [`Output::Transferred`] ends it.
     Transfer(NodeId),
+    /// Prepare a [backup](Member::backup) with all that this member has applied. [`Output::Backup`] ends it, and until then a second one is
+    /// refused. A [`Hybrid`] member asks its group to certify a state, and gives up after 128 election timeouts, or after 20 s if that is
+    /// longer. Below [rules 8](crate::rules), give this to `f + 1` hybrid members at about the same time.
+    #[cfg(feature = "alloc")]
+    Backup,
 }
 
 /// What the host of a [`Member`] must do or know. `Erase`, `Append` and `Sync` keep their order; the rest may be done at any time.
@@ -139,6 +144,9 @@ pub enum Output {
     Restored,
     /// The outcome of [`Input::Transfer`]: whether the successor leads now.
     Transferred(bool),
+    /// The outcome of [`Input::Backup`]: whether [`Member::backup`] now writes a backup with those commands.
+    #[cfg(feature = "alloc")]
+    Backup(bool),
 }
 
 /// Whether a member takes part in its group.
@@ -226,6 +234,9 @@ pub enum RecoverError {
     Damaged,
     /// The files are whole, but this program cannot read a record or a snapshot in them.
     Unreadable,
+    /// The member cannot [start from this backup](super::Start::from_backup).
+    #[cfg(feature = "alloc")]
+    Backup(super::BackupError),
 }
 
 impl fmt::Display for RecoverError {
@@ -237,6 +248,8 @@ impl fmt::Display for RecoverError {
             Self::NoWallClock => f.write_str("a hybrid member needs the wall clock; give it `Now::both`"),
             Self::Damaged => write!(f, "the files are damaged, or no member's; if they are the right ones, {REPLACE}"),
             Self::Unreadable => f.write_str("this program cannot read the files; start the program that wrote them, or a newer one"),
+            #[cfg(feature = "alloc")]
+            Self::Backup(error) => error.fmt(f),
         }
     }
 }
@@ -246,6 +259,13 @@ impl core::error::Error for RecoverError {}
 impl From<ConfigError> for RecoverError {
     fn from(error: ConfigError) -> Self {
         Self::Config(error)
+    }
+}
+
+#[cfg(feature = "alloc")]
+impl From<super::BackupError> for RecoverError {
+    fn from(error: super::BackupError) -> Self {
+        Self::Backup(error)
     }
 }
 

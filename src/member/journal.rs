@@ -218,8 +218,9 @@ impl Context<'_> {
             if !it.is_open {
                 self.output(Output::Erase { file: self.journal.file });
             }
+            let origin = self.own.origin;
             let head = self.own.head();
-            self.journal.image = Some(self.record(Kind::Head, encoding!(head)));
+            self.journal.image = Some(self.record(Kind::Head, encoding!(head, origin)));
             image(self);
             self.seal();
             self.journal.longest =

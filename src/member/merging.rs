@@ -1,5 +1,6 @@
 //! A member that goes on without a quorum: [`Degraded`] with its records, its clients and its merges.
 
+mod backup;
 mod pieces;
 #[cfg(feature = "__simulator")]
 pub(super) mod view;
@@ -130,10 +131,15 @@ fn config(own: &Own) -> degraded::Config {
 }
 
 impl<M: Mode<State: Mergeable>> Merging<M> {
+    /// The document of a restored group knows the actors of the former founders.
+    fn actor(&self, own: &Own) -> Actor {
+        let raft = self.replica().raft().config();
+        Actor::new(raft.me, raft.since.max(own.origin.index()))
+    }
+
     #[inline(never)]
     fn start_degraded(&mut self, own: &Own) {
-        let raft = self.replica().raft().config();
-        let degraded = Degraded::new(config(own), Actor::new(raft.me, raft.since));
+        let degraded = Degraded::new(config(own), self.actor(own));
         self.degraded = Some(degraded.restarted(self.kept.merged_at.index));
     }
 

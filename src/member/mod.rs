@@ -79,6 +79,7 @@ macro_rules! encoding {
 }
 
 mod answers;
+mod backup;
 mod buffers;
 pub mod client;
 #[cfg(feature = "alloc")]
@@ -117,6 +118,7 @@ mod waiting;
 mod wall_clock;
 
 pub use crate::membership::founding::NotFounded;
+pub use backup::BackupError;
 pub use client::Client;
 pub use config::{Config, ConfigError, Node};
 pub use encoded::State;
@@ -170,6 +172,10 @@ impl<M: Mode> Member<M> {
         start: Start<M::State, M::Keys>,
         files: [&[u8]; 2],
     ) -> Result<Self, RecoverError> {
+        #[cfg(feature = "alloc")]
+        if let Some(source) = start.backup {
+            return Self::restore(now, Start { backup: None, ..start }, &source, files);
+        }
         let parts = (start.config, start.node, start.random, start.keys);
         let (own, found, seed) = Self::prepare(now, parts, &start.state, files)?;
         let mut member = Self::assemble(now, (own, &found), seed, start.state);
@@ -189,6 +195,10 @@ impl<M: Mode> Member<M> {
         start: Start<M::State, M::Keys>,
         files: [&[u8]; 2],
     ) -> Result<&'a mut Self, RecoverError> {
+        #[cfg(feature = "alloc")]
+        if start.backup.is_some() {
+            return Self::recover(now, start, files).map(|it| place.write(it));
+        }
         let parts = (start.config, start.node, start.random, start.keys);
         let prepared = Self::prepare(now, parts, &start.state, files);
         let (member, records) = Self::put(place, now, prepared, start.state)?;
@@ -215,6 +225,17 @@ impl<M: Mode> Member<M> {
         state: &M::State,
         files: [&'a [u8]; 2],
     ) -> Result<(Own, Found<'a>, M::Seed), RecoverError> {
+        let (own, found) = Self::open((config, node, random), state, files)?;
+        M::prepare(now, &own, keys, found.records).map(|seed| (own, found, seed))
+    }
+
+    /// Checks the configuration, and that the files are those of this member.
+    #[inline(always)]
+    fn open<'a>(
+        (config, node, random): (Config, NodeId, u64),
+        state: &M::State,
+        files: [&'a [u8]; 2],
+    ) -> Result<(Own, Found<'a>), RecoverError> {
         config::check_backend::<M>();
         config.check()?;
         let found = records::read(files)?;
@@ -222,7 +243,7 @@ impl<M: Mode> Member<M> {
         if own.run.starts == 1 && config::slot_among(&own.config.founders, node).is_some() {
             own.config.check_founding(growth::size_of_state(state), M::MEMBER_IN_SNAPSHOT)?;
         }
-        M::prepare(now, &own, keys, found.records).map(|seed| (own, found, seed))
+        Ok((own, found))
     }
 
     #[inline(always)]

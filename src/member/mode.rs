@@ -1,5 +1,6 @@
 //! What differs between the kinds of members, and what each kind may use in a step.
 
+use super::backup::{BackUp, Origin};
 use super::buffers::{Buffers, Encoding, Spare};
 use super::encoded::{Command, Encoded};
 use super::frames::Fragment;
@@ -43,7 +44,7 @@ pub(super) const MERGES: u8 = 0x80;
 pub(super) type ForMerging<'a> = Option<(Slot, &'a [u8])>;
 
 /// How a member drives its protocols. No method with a context but [`image`](Self::image) is called before the journal is open.
-pub(super) trait Drive<S: State, K>: Sized {
+pub(super) trait Drive<S: State, K>: Sized + BackUp<K> {
     /// Names the modes in frames and files.
     const NUMBER: u8;
 
@@ -188,6 +189,7 @@ pub(super) struct Own {
     pub(super) group: (u64, u8),
     pub(super) node: NodeId,
     pub(super) run: Run,
+    pub(super) origin: Origin,
 }
 
 type Head = (u8, (u64, u8), NodeId, Run);
@@ -204,7 +206,8 @@ impl Own {
         }
         let fingerprint = config.fingerprint();
         let (group, mut rng) = ((fingerprint ^ capacities, modes), Rng::new(random));
-        let (incarnation, starts) = match records.last::<Head>(Kind::Head)? {
+        let (head, origin) = records.last::<(Head, Origin)>(Kind::Head)?.unzip();
+        let (incarnation, starts) = match head {
             None => (Incarnation::new(rng.draw() >> 2).next(), 1),
             Some((format, ..)) if format != FORMAT => return Err(RecoverError::Unreadable),
             Some((_, former, ..)) if former != group => return Err(RecoverError::OtherConfig),
@@ -217,6 +220,7 @@ impl Own {
             group,
             node,
             run: Run { incarnation, starts, number: rng.draw() ^ starts },
+            origin: origin.unwrap_or_default(),
         })
     }
 

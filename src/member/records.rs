@@ -89,6 +89,12 @@ impl Seal {
 pub(super) struct Records<'a>(&'a [u8]);
 
 impl<'a> Records<'a> {
+    /// Records that were made in memory.
+    #[cfg(feature = "alloc")]
+    pub(super) const fn new(bytes: &'a [u8]) -> Self {
+        Self(bytes)
+    }
+
     fn split(&mut self) -> Option<(u8, &'a [u8])> {
         let (kind, length) = <(u8, u32)>::decode(&mut self.0).ok()?;
         Some((kind, take(&mut self.0, length as usize).ok()?))

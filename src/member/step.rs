@@ -44,6 +44,9 @@ impl<M: Mode> Machine for Member<M> {
             Status::Waiting if !self.founding.has_begun() => self.founding.deadline(),
             Status::Waiting | Status::Running => {
                 let gives_up_at = disk_deadline(&self.mode, &self.journal, &self.own);
+                #[cfg(feature = "alloc")]
+                let gives_up_at =
+                    gives_up_at.into_iter().chain(self.waiting.backup.map(|it| it.repeat_at));
                 self.mode
                     .deadline()
                     .into_iter()
@@ -110,6 +113,8 @@ impl<M: Mode> Member<M> {
             (Input::Read(_) | Input::Remove(_) | Input::Replace { .. } | Input::Transfer(_), _) => {
                 return Err(Refused::NotLeader { leader: None });
             }
+            #[cfg(feature = "alloc")]
+            (Input::Backup, status) => cx.begin_backup(mode, status)?,
             (Input::Found, _) => founding.found(cx)?,
             // The senders repeat what arrives too early.
             (Input::Tick, _) | (_, Status::Starting) => {}
@@ -148,6 +153,8 @@ impl<M: Mode> Member<M> {
         let unusable = mode.why_unusable().or(cx.waiting.trials.why_unusable());
         let is_usable = unusable.is_none();
         cx.follow_transfer(mode, is_usable);
+        #[cfg(feature = "alloc")]
+        cx.follow_backup(mode, is_usable);
         proposals.follow(mode, is_usable, cx);
         effects::report(mode, is_usable, cx);
         if unusable.is_some() {
@@ -211,6 +218,8 @@ fn await_last_sync(
         Input::Read(_) | Input::Remove(_) | Input::Replace { .. } | Input::Transfer(_) => {
             return Err(Refused::NotLeader { leader: None });
         }
+        #[cfg(feature = "alloc")]
+        Input::Backup => return Err(Refused::Stopped),
         Input::Found => return Err(Refused::Stopped),
         Input::Tick | Input::Frame { .. } | Input::Request { .. } => {}
     }

@@ -48,6 +48,8 @@ pub(super) struct Waiting {
     /// What a leader has said in this step about this member's proposals.
     pub(super) lack: List<Lack, { MAY_PROPOSE as usize }>,
     pub(super) transfer: Option<Transfer>,
+    #[cfg(feature = "alloc")]
+    pub(super) backup: Option<super::backup::Asked>,
     pub(super) trials: Trials,
     pub(super) wall_clock: WallClockWatch,
 }

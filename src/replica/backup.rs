@@ -16,6 +16,21 @@ use crate::membership::Roster;
 use crate::raft::{Base, Configuration, Snapshot};
 use crate::state_machine::StateMachine;
 
+/// Counting does not reach this position, and each group that began anew has passed it. As a wall clock in microseconds, it is 1974.
+pub const RESTORED: u64 = 1 << 47;
+/// Readers of JSON represent all tokens up to 2^53 exactly. A group does not count that far from here.
+pub const HIGHEST_FLOOR: u64 = (1 << 53) - RESTORED;
+/// How many entries the former group may have written above a floor: those of 79 days, at 10,000 a second.
+pub const MARGIN: u64 = 1 << 36;
+
+/// The position after which a new group begins: a multiple of the margin that is at least one margin above the floor and the last
+/// entry of the former state. `None` if that leaves no room for new fencing tokens.
+#[must_use]
+pub fn first_position_above(floor: u64, last: Index) -> Option<Index> {
+    let floor = Some(floor.max(last.number()).max(RESTORED)).filter(|it| *it <= HIGHEST_FLOOR)?;
+    floor.checked_add(MARGIN)?.checked_next_multiple_of(MARGIN).map(Index::new)
+}
+
 impl<S: StateMachine> Replica<S> {
     /// Writes a backup of the state as of [`applied`](Self::applied).
     ///

@@ -72,7 +72,7 @@
 //! - *Refusing a committed entry because of its timestamp.* A node with a slow clock could never catch up.
 
 mod apply;
-mod backup;
+pub(crate) mod backup;
 mod byzantine;
 pub mod detached;
 mod duplicate;

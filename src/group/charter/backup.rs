@@ -31,16 +31,26 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
     /// # Errors
     /// [`Malformed`] if the bytes are no snapshot, or one from before the first entry.
     pub fn beginning_at(self, snapshot: &[u8]) -> Result<Self, Malformed> {
-        if base_of(snapshot)?.snapshot.boundary.index == Index::ZERO {
+        Ok(self.beginning_with(Checkpoint::first_of::<H>(snapshot)?))
+    }
+
+    /// The same for a host that has kept only the [checkpoint](Checkpoint::first_of) of the snapshot.
+    pub(crate) fn beginning_with(self, first: Checkpoint) -> Self {
+        let epoch = first.at.entry.term.epoch().saturating_add(1);
+        let opening = Opening::new::<H>(epoch, first.at, first.at.stamp, List::new(), false);
+        Self { opening, checkpoints: [first; 2], ..self }
+    }
+}
+
+impl Checkpoint {
+    /// The certified state of a new group whose log begins after this snapshot.
+    pub(crate) fn first_of<H: HashFunction>(snapshot: &[u8]) -> Result<Self, Malformed> {
+        let last = base_of(snapshot)?.snapshot.boundary;
+        if last.index == Index::ZERO || last.term.epoch() == u32::MAX {
             return Err(Malformed);
         }
-        let ((entry, stamp), state) =
-            (<(EntryId, Stamp)>::decode(&mut &*snapshot)?, digest_of::<H>(snapshot));
-        let (at, epoch) = (
-            Point { entry, stamp, digest: state },
-            entry.term.epoch().checked_add(1).ok_or(Malformed)?,
-        );
-        let opening = Opening::new::<H>(epoch, at, stamp, List::new(), false);
-        Ok(Self { opening, checkpoints: [Checkpoint { at, state }; 2], ..self })
+        let (entry, stamp) = <(EntryId, Stamp)>::decode(&mut &*snapshot)?;
+        let state = digest_of::<H>(snapshot);
+        Ok(Self { at: Point { entry, stamp, digest: state }, state })
     }
 }

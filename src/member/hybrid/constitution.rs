@@ -9,6 +9,7 @@ use crate::id::{ClientId, Members, NodeId, Slot};
 use crate::member::config::{FIRST_RULES, Nodes};
 use crate::member::encoded::Command;
 use crate::member::keys::HashOf;
+use crate::member::mode::Own;
 use crate::member::requests::Change;
 use crate::member::{Config, Keys, Node};
 use crate::quorum;
@@ -35,6 +36,19 @@ impl<K: Keys> Constitution<K> {
         charter.most_seats = limits.members;
         charter.replaces_in_place = true;
         Self { charter, founders: config.founders.clone(), slots: Members::first(limits.members) }
+    }
+
+    /// The state with which this member's group began. Only a founder knows a backup in it, and only a founder needs the first state.
+    #[inline(always)]
+    pub(super) fn of_founding(own: &Own) -> Self {
+        match own.origin.first_state() {
+            None => Self::new(&own.config),
+            Some((first, rules)) => {
+                let mut it = Self::new(&own.config);
+                it.charter.set_rules_number(rules);
+                Self { charter: it.charter.beginning_with(first), ..it }
+            }
+        }
     }
 
     /// The node that has a slot, or had it last.

@@ -21,7 +21,8 @@ use crate::member::records::Kind;
 use crate::member::requests::NeedEnd;
 use crate::member::{Config, ConfigError, Keys, PublicKey, RecoverError, State, log};
 use crate::quorum;
-use crate::time::Instant;
+use crate::replica::backup::RESTORED;
+use crate::time::{Instant, Span};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Generations<P> {
@@ -39,6 +40,9 @@ pub(super) struct Generations<P> {
     pub(super) is_outdated: bool,
     /// Those of the nodes of other generations.
     pub(super) pauses: Pauses,
+    /// Those of the members that have wished for a backup.
+    #[cfg(feature = "alloc")]
+    pub(super) backups: Pauses,
 }
 
 impl<P> Generations<P> {
@@ -53,6 +57,8 @@ impl<P> Generations<P> {
             joined_with: 0,
             is_outdated: false,
             pauses: Pauses::new(),
+            #[cfg(feature = "alloc")]
+            backups: Pauses::new(),
         }
     }
 }
@@ -73,7 +79,13 @@ impl Pauses {
 
     /// Whether a node may get a message now. If so, its pause begins.
     pub(super) fn take_turn(&mut self, node: NodeId, cx: &Context<'_>) -> bool {
-        let until = cx.now.mono.after(cx.own.config.timeout.divided(4));
+        self.take_turn_of(cx.own.config.timeout.divided(4), node, cx)
+    }
+
+    /// The same with a pause of this length.
+    #[inline]
+    pub(super) fn take_turn_of(&mut self, pause: Span, node: NodeId, cx: &Context<'_>) -> bool {
+        let until = cx.now.mono.after(pause);
         self.0.retain(|_, until| cx.now.mono < *until);
         self.0.get(&node).is_none() && self.0.insert(node, until).is_ok()
     }
@@ -237,11 +249,10 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 return Ok(());
             }
             // If the slot may have had another owner, the changes that both take without a quorum need different actors.
-            let since = if charter.seats().len() >= charter.most_seats {
-                charter.opening().end.entry.index
-            } else {
-                Index::ZERO
-            };
+            // In a restored group, that owner may have been a member of the former one.
+            let end = charter.opening().end.entry.index;
+            let is_used = charter.seats().len() >= charter.most_seats || end.number() >= RESTORED;
+            let since = if is_used { end } else { Index::ZERO };
             let raft = log::protocol(cx.own, (slot, since), charter.members())?;
             self.group.reseat(raft).map_err(ConfigError::Hybrid)?;
             (self.host.ring.me, self.generations.seated_in) = (slot, charter.generation());

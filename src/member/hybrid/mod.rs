@@ -1,6 +1,7 @@
 //! A member with Raft and PBFT: a [`Group`], and the member of the council that governs it.
 
 mod admission;
+mod backup;
 mod constitution;
 mod council;
 mod critical;

@@ -48,7 +48,7 @@ impl CouncilSeed {
     /// Its state is that of the founding, until it resumes.
     #[inline(always)]
     pub(super) fn assemble<K: Keys>(self, own: &Own) -> CouncilOf<K> {
-        let state = Constitution::new(&own.config);
+        let state = Constitution::of_founding(own);
         let Self { config, detector, sizes } = self;
         let mut member = CouncilOf::around(
             Council::around(config.clone(), state),

@@ -26,7 +26,7 @@ impl<'a> Inside<'a> {
         let degraded = member.mode.degraded.as_ref();
         Self {
             raft,
-            actor: degraded.map(|_| Actor::new(raft.config().me, raft.config().since)),
+            actor: degraded.map(|_| member.mode.actor(&member.own)),
             merging_deadline: degraded.and_then(Machine::deadline),
         }
     }

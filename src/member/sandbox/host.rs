@@ -39,6 +39,9 @@ pub struct Host<M> {
     pub processor: Processor,
     /// The [release](Sandbox::select_release) of its state machine.
     pub release: u32,
+    /// The backup that it gives at each start.
+    #[cfg(feature = "alloc")]
+    pub backup: Option<super::Backup>,
     /// When its process is killed.
     pub fuse: Option<Fuse>,
     /// What changes its outputs, if it lies.
@@ -123,6 +126,8 @@ impl<M: Mode> Host<M> {
             clock: Clock::TRUE,
             processor: Processor::IDEAL,
             release: u32::MAX,
+            #[cfg(feature = "alloc")]
+            backup: None,
             fuse: None,
             liar: None,
             told: Vec::new(),
@@ -228,6 +233,8 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
             state: self.state.clone(),
             random: self.rng.draw(),
             keys: M::Keys::of(host.node.number()).map(|it| it.metered(&host.meter)),
+            #[cfg(feature = "alloc")]
+            backup: host.backup.clone().map(|it| it.0),
         };
         (self.select_release)(host.release);
         host.member = Some(Member::recover(host.clock.show(self.now), start, [&first, &second])?);

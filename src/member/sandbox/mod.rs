@@ -5,6 +5,8 @@
 //!
 //! Only the feature `__simulator` compiles liars, and the sandbox for members without an allocator.
 
+#[cfg(feature = "alloc")]
+mod backup;
 mod conditions;
 mod disk;
 mod host;
@@ -17,6 +19,8 @@ mod user;
 pub use super::hybrid::liar::{Liar, false_notes, false_points, false_time};
 #[cfg(feature = "__simulator")]
 pub use super::{merging::view::Inside, raft::tap::Tap};
+#[cfg(feature = "alloc")]
+pub use backup::Backup;
 pub use conditions::{
     Backlog, Clock, Conditions, Exception, Families, Family, Link, Processor, Setting, Work, scaled,
 };

@@ -99,6 +99,8 @@ pub enum NotFounded {
     Restarted(NodeId),
     /// The node that was asked is no founder, or its configuration lets the group found itself.
     NotExplicit,
+    /// This founder and the one that was asked have not started from the same backup and floor.
+    OtherBackup(NodeId),
 }
 
 impl fmt::Display for NotFounded {
@@ -112,6 +114,7 @@ impl fmt::Display for NotFounded {
             ),
             Self::Silent(node) => write!(f, "node {node} does not answer; start all founders, and found the group again"),
             Self::Restarted(node) => write!(f, "node {node} has started again meanwhile; found the group again"),
+            Self::OtherBackup(node) => write!(f, "node {node} and this one have not started from the same backup and floor; start all founders with the same ones, and found the group again"),
             Self::NotExplicit => f.write_str("this node waits for no founding; ask a founder that has the explicit founding in its configuration"),
         }
     }

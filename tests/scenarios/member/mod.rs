@@ -1,5 +1,6 @@
 //! Whole members over bytes.
 
+mod backups;
 mod chain;
 mod changes;
 mod clients;

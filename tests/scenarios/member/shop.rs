@@ -121,6 +121,10 @@ impl StateMachine for Shop {
         self.stock
     }
 
+    fn group_begins(&mut self, _: quorate::id::Index) {
+        self.likes.group_begins();
+    }
+
     fn newest_version() -> u32 {
         if RELEASE.get() == Release::Second { 2 } else { 1 }
     }

@@ -88,10 +88,34 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
             match target {
                 ..64 => {}
                 64..232 => _ = self.forge_datagram(target % 32, nth.into(), patch),
+                #[cfg(feature = "alloc")]
+                248.. => _ = self.forge_backup(nth.into(), patch),
                 _ => _ = self.forge_file(target.into(), nth.into(), patch),
             }
         }
         let _ = self.pass(Span::millis(500));
+    }
+
+    /// Changes a member's backup, and lets a new group run with it.
+    #[cfg(feature = "alloc")]
+    fn forge_backup(&mut self, nth: usize, patch: Patch<'_>) -> Option<()> {
+        use super::super::{Backup, Sandbox};
+        let member =
+            self.group.hosts.get(nth.checked_rem(self.group.hosts.len())?)?.member.as_ref()?;
+        let mut real = Vec::new();
+        member.backup(&mut real).ok()?;
+        let bytes = if patch.is_raw() {
+            patch.apply(&real)
+        } else {
+            Backup::changed(&real, |it| *it = patch.apply(it))
+        };
+        let backup = Backup::new(&bytes, &self.config_of(member), u64::MAX >> (nth % 64));
+        let config = Sandbox::<M>::successor(&self.group.config);
+        let mut next =
+            Sandbox::<M>::restored(&config, self.group.state.clone(), &backup, 1).ok()?;
+        next.step(0, crate::member::Input::Found).ok()?;
+        next.run(Span::millis(500));
+        Some(())
     }
 
     fn forge_file(&mut self, host: usize, nth: usize, patch: Patch<'_>) -> Option<()> {

@@ -50,6 +50,8 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         if self.has(Family::HungDisks) {
             self.require_successor_of_a_hung_leader()?;
         }
+        #[cfg(feature = "alloc")]
+        self.require_restore()?;
         // With Raft alone, only a leader turns a joining node away, so the others must still be a majority.
         let others = self.correct().skip(1).count();
         let can_spare = Self::is_hybrid() || others > self.operator.members.len() / 2;

@@ -10,6 +10,8 @@ mod healing;
 #[cfg(feature = "__simulator")]
 mod liars;
 mod operator;
+#[cfg(feature = "alloc")]
+mod restores;
 mod watch;
 
 pub use action::Action;
@@ -218,6 +220,10 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
                 let number = self.group.rng.draw();
                 self.note(self.group.node_at(at), &Note::Reading(number))?;
                 let _ = self.group.step(at, Input::Read(number));
+                #[cfg(feature = "alloc")]
+                if choice >= 224 {
+                    let _ = self.group.step(at, Input::Backup);
+                }
             }
             Action::RenewClient => self.renew(user),
             Action::Wait => self.pass(self.millis(number))?,

@@ -5,20 +5,16 @@ use super::Error;
 use crate::logging::{Level, Line};
 use crate::observer::readable;
 use crate::service::Service;
+pub(super) use quorate::__private::backup::HIGHEST_FLOOR as HIGHEST;
+use quorate::__private::backup::{MARGIN, RESTORED as LOWEST, first_position_above};
 use quorate::hlc::{self, Stamp};
 use quorate::id::Index;
 use quorate::replica::Replica;
 use quorate::time::{Now, Span, Wall};
 use std::path::Path;
 
-/// Counting does not reach this position, and each group that began anew has passed it. As a wall clock in microseconds, it is 1974.
-const LOWEST: u64 = 1 << 47;
 /// No wall clock gives a position from here on, which is the year 2112. The rest is left for floors.
 const LATEST: u64 = 1 << 52;
-/// Readers of JSON represent all tokens up to 2^53 exactly. A group does not count that far from here.
-pub(super) const HIGHEST: u64 = (1 << 53) - LOWEST;
-/// How many entries the former group may have written above a floor: those of 79 days, at 10,000 a second.
-const MARGIN: u64 = 1 << 36;
 /// A wall clock that differs from a state by more is doubted.
 pub(super) const LONG_AGO: Span = Span::secs(600);
 
@@ -69,13 +65,8 @@ impl Reached {
         (is_date && !is_behind).then(|| Index::new(wall.as_micros()))
     }
 
-    /// A multiple of the margin that is at least one margin above this state and the floor.
     fn above(self, floor: u64) -> Result<Index, Error> {
-        let floor = floor.max(self.index.number()).max(LOWEST);
-        if floor > HIGHEST {
-            return Err(Error::Floor);
-        }
-        Ok(Index::new((floor + MARGIN).next_multiple_of(MARGIN)))
+        first_position_above(floor, self.index).ok_or(Error::Floor)
     }
 }
 
