@@ -5,16 +5,20 @@
 //! 3. A file is erased only while the image in the other one is durable.
 
 #[cfg(feature = "alloc")]
+mod draft;
+
+#[cfg(feature = "alloc")]
 use super::buffers::bytes_in;
 #[cfg(not(feature = "alloc"))]
 use super::buffers::length_of;
 use super::buffers::{Encoding, USUAL};
-use super::frames::Checksum;
-use super::mode::{Context, Own};
+use super::mode::{Context, FIRST_FORMAT, FORMAT, Own};
 use super::records::{Found, Kind, Seal};
+use super::sum::Sum;
 use super::{Bytes, Output, Receipt};
 use crate::codec::{NoRoom, Sink};
 use crate::limits::{FRAME, by_backend};
+use crate::rules::RulesNumber;
 use crate::time::Instant;
 use crate::{pbft, raft};
 use core::mem::take;
@@ -45,14 +49,20 @@ struct Sync {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Journal {
     file: usize,
+    format: u8,
     /// The bytes that the host has not got yet; and the checksum and the length of the file with them.
     buffer: Bytes,
-    sum: Checksum,
+    sum: Sum,
     length: usize,
     /// The length at the last seal, and that at which the next image is due.
     sealed_length: usize,
     longest: usize,
     slack: usize,
+    /// The next image also waits until the file has this length, and while there is a draft.
+    #[cfg(feature = "alloc")]
+    shortest: usize,
+    #[cfg(feature = "alloc")]
+    draft: Option<draft::Draft>,
     /// The numbers of the last seal, and of the last that is known to be durable.
     sealed: u64,
     durable: Option<u64>,
@@ -71,12 +81,17 @@ impl Journal {
     pub(super) fn new(own: &Own, found: &Found<'_>) -> Self {
         Self {
             file: found.file,
+            format: FIRST_FORMAT,
             buffer: Bytes::new(),
-            sum: Checksum::NEW,
+            sum: Sum::NEW,
             length: 0,
             sealed_length: 0,
             longest: 0,
             slack: own.config.limits().entries.saturating_mul(256).min(SLACK),
+            #[cfg(feature = "alloc")]
+            shortest: 0,
+            #[cfg(feature = "alloc")]
+            draft: None,
             sealed: found.last.map_or(0, |it| it.number),
             durable: None,
             image: None,
@@ -102,6 +117,13 @@ impl Journal {
     /// When the sync that is under way began.
     pub(super) fn syncs_since(&self) -> Option<Instant> {
         self.syncing.as_ref().map(|it| it.began)
+    }
+
+    const fn postpones_image(&self) -> bool {
+        #[cfg(feature = "alloc")]
+        return self.length < self.shortest || self.draft.is_some();
+        #[cfg(not(feature = "alloc"))]
+        false
     }
 
     /// Whether the present step has written a record.
@@ -134,7 +156,8 @@ impl Sink for Context<'_> {
             }
         }
         self.journal.length = self.journal.length.saturating_add(bytes.len());
-        self.journal.sum.put(bytes)
+        self.journal.sum.add(bytes);
+        Ok(())
     }
 }
 
@@ -180,9 +203,10 @@ impl Context<'_> {
             salt: self.own.run.incarnation.number(),
             number: sealed.saturating_add(1),
             durable: durable.unwrap_or(0),
-            checksum: sum.0,
+            checksum: sum.value,
         };
-        self.journal.sealed = self.record(Kind::Seal, encoding!(seal.words()));
+        self.record_seal(seal);
+        self.journal.sealed = seal.number;
         self.journal.sealed_length = self.journal.length;
         self.flush();
     }
@@ -213,20 +237,60 @@ impl Context<'_> {
             self.seal();
         }
         let it = &mut *self.journal;
-        if it.durable.is_some() && it.image.is_none() && it.length >= it.longest {
-            (it.file, it.length, it.sum) = (it.file ^ 1, 0, Checksum::NEW);
+        if it.durable.is_some()
+            && it.image.is_none()
+            && it.length >= it.longest
+            && !it.postpones_image()
+        {
+            (it.file, it.length, it.sum) = (it.file ^ 1, 0, Sum::NEW);
             if !it.is_open {
                 self.output(Output::Erase { file: self.journal.file });
             }
-            let origin = self.own.origin;
-            let head = self.own.head();
-            self.journal.image = Some(self.record(Kind::Head, encoding!(head, origin)));
+            self.journal.image = Some(self.record_head());
             image(self);
             self.seal();
             self.journal.longest =
                 self.journal.length.saturating_mul(3).saturating_add(self.journal.slack);
         }
         self.begin_sync();
+    }
+
+    /// Changes to the newer format once the state has rules 8. Until then an older program must be able to read the files.
+    #[inline]
+    pub(super) fn follow_rules(&mut self, rules: Option<RulesNumber>) {
+        if self.journal.format != FORMAT && rules >= Some(RulesNumber::EIGHTH) {
+            self.journal.format = FORMAT;
+            if self.journal.length > 0 {
+                self.record_head();
+            }
+        }
+    }
+
+    /// Says whose file this is, and which format the next records have. Returns as [`record`](Self::record).
+    #[cold]
+    fn record_head(&mut self) -> u64 {
+        let head = self.own.head(self.journal.format);
+        let origin = self.own.origin;
+        let number = self.record(Kind::Head, encoding!(head, origin));
+        if self.journal.format == FORMAT {
+            let salt = self.own.run.incarnation.number();
+            let checksum = self.journal.sum.value;
+            let seal = Seal { salt, number: Seal::SWITCH, durable: 0, checksum };
+            self.journal.sum.switch();
+            self.record_seal(seal);
+        }
+        number
+    }
+
+    #[inline]
+    fn record_seal(&mut self, seal: Seal) {
+        let words = seal.words().map(u64::to_le_bytes);
+        let mut record = [0; 45];
+        let (head, content) = record.split_at_mut(5);
+        head.copy_from_slice(&head_of(Kind::Seal, size_of_val(&words)));
+        content.copy_from_slice(words.as_flattened());
+        // This sink takes any number of bytes.
+        let _ = self.put(&record);
     }
 
     /// Lets the records so far count, although the member is about to stop. No later record does.

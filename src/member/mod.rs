@@ -6,7 +6,8 @@
 //! | `Member<Hybrid<S, K>>` | also orders critical commands with PBFT, and [tolerates liars](Hybrid) there |
 //! | `Member<Merging<Raft<S>>>`, `Member<Merging<Hybrid<S, K>>>` | also takes changes without a quorum, and [merges](Merging) them later |
 //!
-//! `S` is your [`State`], and `K` has your [`Keys`]. A [`Client`] sends the commands.
+//! `S` is your [`State`], and `K` has your [`Keys`]. A [`Client`] sends the commands. After the loss of a quorum, a new group begins
+//! with a [backup](Member::backup).
 //!
 //! # What a host does
 //!
@@ -79,6 +80,8 @@ macro_rules! encoding {
 }
 
 mod answers;
+#[cfg(feature = "alloc")]
+mod background;
 mod backup;
 mod buffers;
 pub mod client;
@@ -112,12 +115,15 @@ pub(crate) mod sandbox;
 mod serve;
 mod start;
 mod step;
+mod sum;
 mod tickets;
 mod transfer;
 mod waiting;
 mod wall_clock;
 
 pub use crate::membership::founding::NotFounded;
+#[cfg(feature = "alloc")]
+pub use background::{Frozen, Snapshot};
 pub use backup::BackupError;
 pub use client::Client;
 pub use config::{Config, ConfigError, Node};
@@ -157,6 +163,8 @@ pub struct Member<M> {
     early: early::Early,
     waiting: Waiting,
     proposals: proposals::Proposals,
+    #[cfg(feature = "alloc")]
+    background: background::Background,
     buffers: buffers::Buffers,
     /// What the host was told last.
     status: Status,
@@ -258,6 +266,8 @@ impl<M: Mode> Member<M> {
             founding: Founding::BEGUN,
             waiting: Waiting::default(),
             proposals: proposals::Proposals::default(),
+            #[cfg(feature = "alloc")]
+            background: background::Background::default(),
             buffers: buffers::Buffers::default(),
             status: Status::Starting,
         }
@@ -265,6 +275,10 @@ impl<M: Mode> Member<M> {
 
     #[inline(always)]
     fn read(&mut self, now: Now, records: Records<'_>) -> Result<(), RecoverError> {
+        #[cfg(feature = "alloc")]
+        if self.own.config.is_scaled_down {
+            self.mode.replica_mut().scale_down();
+        }
         self.mode.recover(now, &self.own, records)?;
         let has_entry = self.mode.replica().raft().log().last() > EntryId::ZERO;
         self.founding.recover(&self.own, records, has_entry)

@@ -2,7 +2,8 @@
 
 use super::*;
 use quorate::__private::backup::HIGHEST_FLOOR;
-use quorate::__private::sandbox::{Backup, Disk, Fuse};
+use quorate::__private::sandbox::{Backup, Disk, Fuse, Inside};
+use quorate::codec::{Malformed, NoRoom, Sink};
 use quorate::crdt::Actor;
 use quorate::group::Mergeable;
 use quorate::id::{GroupId, NodeId};
@@ -464,6 +465,45 @@ fn a_state_above_the_new_limit_takes_only_commands_that_shrink_it() {
     a_large_state_is_restored::<Signed>();
 }
 
+/// A command appends so many bytes. The response is the length.
+#[derive(Clone, Default)]
+struct Blob(Vec<u8>);
+
+impl quorate::StateMachine for Blob {
+    type Command = u32;
+    type Response = u64;
+
+    fn apply(&mut self, _: quorate::Position, more: &u32) -> u64 {
+        self.0.resize(self.0.len() + *more as usize, 7);
+        self.0.len() as u64
+    }
+    fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        sink.put(&self.0)
+    }
+    fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+        self.0 = bytes.to_vec();
+        Ok(())
+    }
+}
+
+fn megabytes_are_restored<M: AnyMode<State = Blob>>() {
+    const BYTES: u32 = 5 << 20;
+    let config = Sandbox::<M>::config(4).for_streams();
+    let old = &mut Sandbox::<M>::new(&config, Blob::default(), 1).unwrap();
+    assert_eq!(old.ask(0, &Request::Normal(BYTES)), Ok(Outcome::Done(BYTES.into())));
+    let bytes = backup(old, 0);
+    let new = &mut restored(old, &bytes);
+    new.hosts.iter_mut().for_each(|it| it.backup = None);
+    restart_all(new);
+    assert_eq!(new.ask(0, &Request::Normal(1)), Ok(Outcome::Done((BYTES + 1).into())));
+}
+
+#[test]
+fn a_state_of_megabytes_is_restored() {
+    megabytes_are_restored::<Raft<Blob>>();
+    megabytes_are_restored::<Hybrid<Blob, TestKeys>>();
+}
+
 type Kind = fn(lease::Command) -> Request<lease::Command>;
 
 /// The token, if the lease is granted.
@@ -595,12 +635,28 @@ fn unmerged_changes_come_with_a_raft_survivor_or_are_handed_in() {
     unmerged_changes::<Signed>();
 }
 
-fn from_format_1<M: ShopMode>(name: &str, founders: u64, figures: [u64; 3]) {
+#[test]
+fn a_hybrid_newcomer_is_a_later_actor_than_the_former_member_in_its_slot() {
+    let (old, bytes) = stocked::<Full>(5);
+    let config = Sandbox::<Full>::successor(&Sandbox::<Full>::config(4));
+    let backup = Backup::new(&bytes, &old.config, 0);
+    let new = &mut Sandbox::<Full>::restored(&config, Shop::default(), &backup, 2).unwrap();
+    assert_eq!(found(new), Ok(()));
+    new.add_host(NodeId::new(5), Disk::default()).unwrap();
+    let key = quorate::member::Keys::public(&TestKeys::of(5).unwrap());
+    assert_eq!(new.ask(OPERATOR, &Request::Add(NodeId::new(5), key)), Ok(Outcome::Changed));
+    assert_reaches(new, 5, [5, 0, 0]);
+    let actor = |group: &Sandbox<Full>| Inside::of(member(group, 4)).actor.unwrap();
+    assert!(actor(new) > actor(&old));
+}
+
+fn from_format_1<M: ShopMode>(name: &str, founders: u64, figures: [u64; 3], digest: u64) {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/member/format-1");
     let old = &mut founded::<M>(founders, 1);
     old.crash(0);
     old.hosts[0].disk.durable = [Vec::new(), std::fs::read(format!("{folder}/{name}-0")).unwrap()];
     let bytes = salvaged(old, 0).unwrap();
+    assert_eq!(quorate::codec::digest(&bytes), digest, "the format of backups has changed");
     let new = &mut restored(old, &bytes);
     assert_reaches(new, founders as usize, figures);
     assert_eq!(stock(new, 1), Outcome::Done(figures[0] + 1));
@@ -608,8 +664,9 @@ fn from_format_1<M: ShopMode>(name: &str, founders: u64, figures: [u64; 3]) {
 
 #[test]
 fn a_survivor_of_the_first_release_begins_a_group() {
-    from_format_1::<Plain>("raft", 1, [5, 0, 1]);
-    from_format_1::<Full>("merging-hybrid", 4, [5, 7, 1]);
+    from_format_1::<Plain>("raft", 1, [5, 0, 1], 12_322_518_190_063_834_786);
+    // The last sale and the like came after the certified state.
+    from_format_1::<Full>("merging-hybrid", 4, [5, 6, 0], 0);
 }
 
 #[test]
