@@ -71,7 +71,7 @@ pub enum Input<'a> {
     Transfer(NodeId),
     /// Prepare a [backup](Member::backup) with all that this member has applied. [`Output::Backup`] ends it, and until then a second one is
     /// refused. A [`Hybrid`] member asks its group to certify a state, and gives up after 128 election timeouts, or after 20 s if that is
-    /// longer. Below [rules 8](crate::rules), give this to `f + 1` hybrid members at about the same time.
+    /// longer. That needs a quorum, and `f + 1` members that know this input.
     #[cfg(feature = "alloc")]
     Backup,
 }

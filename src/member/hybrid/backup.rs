@@ -16,14 +16,19 @@ use {
     super::messages::Topic,
     crate::certificates::SignedStable,
     crate::group::Input,
-    crate::id::NodeId,
+    crate::id::{Digest, Slot},
+    crate::codec::{Malformed, decode_all},
+    super::council::Subject,
     crate::member::mode::Context,
     crate::member::requests::identity,
     crate::member::{ConfigError, PublicKey, RecoverError},
     crate::pbft::{Scope, Statement},
-    crate::rules::RulesNumber,
-    crate::state_machine::StateMachine,
 };
+
+/// The epoch of a wish for a backup follows a request for the payload with this digest. A board and a program with rules 7 have no such
+/// payload, and ignore the rest.
+#[cfg(feature = "alloc")]
+pub(super) const BACKUP: Digest = Digest::new(*b"quorate: certify this epoch, too");
 
 /// A member heeds another one's wish for a backup once in so many election timeouts. Each costs a snapshot, and the other may lie.
 #[cfg(feature = "alloc")]
@@ -88,12 +93,15 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     /// Takes another member's wish for a certified state of this epoch. One member alone ends no epoch.
     #[cfg(feature = "alloc")]
     #[cold]
-    pub(super) fn hear_wish_for_backup(&mut self, from: NodeId, epoch: u32, cx: &mut Context<'_>) {
+    pub(super) fn hear_wish_for_backup(&mut self, from: Slot, bytes: &[u8], cx: &mut Context<'_>) -> Result<(), Malformed> {
+        let epoch = decode_all(bytes)?;
+        let node = self.host.ring.nodes.get(from.position()).ok_or(Malformed)?.id;
         let is_new = epoch > self.group.checkpoint().at.entry.term.epoch();
         let pause = cx.own.config.timeout.times(PAUSE);
-        if is_new && self.generations.backups.take_turn_of(pause, from, cx) {
+        if is_new && self.generations.backups.take_turn_of(pause, node, cx) {
             let _ = self.step(Input::Certify { epoch }, cx);
         }
+        Ok(())
     }
 }
 
@@ -118,10 +126,8 @@ impl<S: State, K: Keys> BackUp<K> for Hybrid<S, K> {
             return true;
         }
         let _ = self.step(Input::Certify { epoch }, cx);
-        // A program with rules 7 would report the wish as malformed.
-        if self.constitution().rules_number() >= Some(RulesNumber::EIGHTH) {
-            self.constitution().tell(self.council.others(), Topic::Certify(epoch), cx);
-        }
+        let topic = Topic::Council(self.host.ring.generation(), Subject::NeedPayload(BACKUP));
+        self.constitution().send(self.council.others(), topic, encoding!(epoch), cx);
         false
     }
 

@@ -58,8 +58,6 @@ pub(super) enum Topic {
     Proof,
     /// A message about [proposals] follows. It needs rules 8.
     Proposals,
-    /// Asks for a certified state of this epoch, for a backup. It needs rules 8, and a board ignores it.
-    Certify(u32),
 }
 
 crate::impl_codec!(enum Topic {
@@ -83,7 +81,6 @@ crate::impl_codec!(enum Topic {
     17 => Challenge,
     18 => Proof,
     19 => Proposals,
-    24 => Certify(epoch),
 });
 
 /// The outputs of the group that wait for the end of the step.
@@ -181,8 +178,6 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             (Topic::NeedEnd(theirs), ..) => {
                 self.compare_generations(node, theirs, decode_all(bytes).ok(), cx);
             }
-            #[cfg(feature = "alloc")]
-            (Topic::Certify(epoch), Some(_), _) => self.hear_wish_for_backup(node, epoch, cx),
             (Topic::Challenge, ..) => self.answer_challenge(node, cx),
             (Topic::Proof, ..) => self.hear_newcomer(node, bytes, cx)?,
             (

@@ -402,12 +402,10 @@ fn a_request_for_a_backup_has_one_outcome() {
 }
 
 #[test]
-fn a_hybrid_group_with_rules_7_certifies_a_state_that_two_members_ask_for() {
+fn a_hybrid_group_with_rules_7_is_restored_and_upgraded_later() {
     let config = Sandbox::<Signed>::config(4).with_limits(SMALL).with_upgrades(Policy::Keep);
     let old = &mut Sandbox::<Signed>::new(&config, Shop::default(), 1).unwrap();
     assert_eq!(stock(old, 5), Outcome::Done(5));
-    old.run(Span::secs(1));
-    old.step(1, Input::Backup).unwrap();
     let bytes = backup(old, 0);
     let new = &mut restored(old, &bytes);
     sell(new, 3);
@@ -666,7 +664,7 @@ fn from_format_1<M: ShopMode>(name: &str, founders: u64, figures: [u64; 3], dige
 fn a_survivor_of_the_first_release_begins_a_group() {
     from_format_1::<Plain>("raft", 1, [5, 0, 1], 12_322_518_190_063_834_786);
     // The last sale and the like came after the certified state.
-    from_format_1::<Full>("merging-hybrid", 4, [5, 6, 0], 0);
+    from_format_1::<Full>("merging-hybrid", 4, [5, 6, 0], 13_328_945_945_705_807_507);
 }
 
 #[test]
