@@ -12,13 +12,13 @@ use crate::member::{BackupError, Config, Keys, State};
 use crate::state_machine::Position;
 #[cfg(feature = "alloc")]
 use {
+    super::council::Subject,
     super::keyring::{name_of_statement, state_digest},
     super::messages::Topic,
     crate::certificates::SignedStable,
+    crate::codec::{Malformed, decode_all},
     crate::group::Input,
     crate::id::{Digest, Slot},
-    crate::codec::{Malformed, decode_all},
-    super::council::Subject,
     crate::member::mode::Context,
     crate::member::requests::identity,
     crate::member::{ConfigError, PublicKey, RecoverError},
@@ -93,7 +93,12 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     /// Takes another member's wish for a certified state of this epoch. One member alone ends no epoch.
     #[cfg(feature = "alloc")]
     #[cold]
-    pub(super) fn hear_wish_for_backup(&mut self, from: Slot, bytes: &[u8], cx: &mut Context<'_>) -> Result<(), Malformed> {
+    pub(super) fn hear_wish_for_backup(
+        &mut self,
+        from: Slot,
+        bytes: &[u8],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Malformed> {
         let epoch = decode_all(bytes)?;
         let node = self.host.ring.nodes.get(from.position()).ok_or(Malformed)?.id;
         let is_new = epoch > self.group.checkpoint().at.entry.term.epoch();

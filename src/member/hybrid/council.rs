@@ -259,7 +259,9 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 Ok(())
             })?,
             #[cfg(feature = "alloc")]
-            Subject::NeedPayload(super::backup::BACKUP) => self.hear_wish_for_backup(from, bytes, cx)?,
+            Subject::NeedPayload(super::backup::BACKUP) => {
+                self.hear_wish_for_backup(from, bytes, cx)?;
+            }
             Subject::NeedPayload(UPGRADE) => self.hear_upgrade(from, bytes, cx)?,
             Subject::Payload(digest)
                 if member.wants(from, &Packet::Payload(digest, [&[], bytes])) =>
