@@ -60,7 +60,11 @@ fn found(group: &mut Sandbox<impl AnyMode>) -> Result<(), NotFounded> {
 }
 
 /// Founders with the former ids, which wait for the act.
-fn waiting<M: AnyMode>(old: &Sandbox<M>, bytes: &[u8], floor: u64) -> Result<Sandbox<M>, RecoverError> {
+fn waiting<M: AnyMode>(
+    old: &Sandbox<M>,
+    bytes: &[u8],
+    floor: u64,
+) -> Result<Sandbox<M>, RecoverError> {
     let config = Sandbox::<M>::successor(&old.config);
     Sandbox::restored(&config, old.state.clone(), &Backup::new(bytes, &old.config, floor), 77)
 }
@@ -89,7 +93,10 @@ fn is_hybrid<M: AnyMode>() -> bool {
 }
 
 fn sell(group: &mut Sandbox<impl ShopMode>, owner: u64) {
-    assert!(matches!(group.ask(0, &Request::Critical(Command::SellTo(owner))), Ok(Outcome::Done(_))));
+    assert!(matches!(
+        group.ask(0, &Request::Critical(Command::SellTo(owner))),
+        Ok(Outcome::Done(_))
+    ));
 }
 
 fn life_after_a_restore<M: ShopMode>(founders: u64) {
@@ -165,7 +172,9 @@ fn former_members_and_clients_stay_outside<M: ShopMode>() {
     // The former group has applied this command, and its client has not heard that.
     let kind = if is_hybrid::<M>() { Request::Critical } else { Request::Normal };
     begin(&mut old, 0, &kind(Command::Stock(10)));
-    assert!(old.run_until(Span::secs(5), |it| it.members().any(|it| it.state().figures()[0] == 15)));
+    assert!(
+        old.run_until(Span::secs(5), |it| it.members().any(|it| it.state().figures()[0] == 15))
+    );
     let new = &mut waiting(&old, &bytes, 0).unwrap();
     new.now = old.now;
     new.users = std::mem::take(&mut old.users);
@@ -328,7 +337,10 @@ fn a_backup_keeps_its_mode_but_may_gain_or_lose_merging() {
     let (full, of_full) = stocked::<Full>(4);
     assert_eq!(refusal(&plain, &of_full), Some(BackupError::OtherMode.into()));
     assert_eq!(refusal(&full, &of_plain), Some(BackupError::OtherMode.into()));
-    assert_eq!(stock(&mut restored(&founded::<Merging<Plain>>(4, 2), &of_plain), 1), Outcome::Done(6));
+    assert_eq!(
+        stock(&mut restored(&founded::<Merging<Plain>>(4, 2), &of_plain), 1),
+        Outcome::Done(6)
+    );
     assert_eq!(stock(&mut restored(&founded::<Signed>(4, 2), &of_full), 1), Outcome::Done(6));
 }
 
@@ -412,7 +424,9 @@ fn a_hybrid_group_with_rules_7_is_restored_and_upgraded_later() {
     assert_eq!(member(new, 0).rules_number(), RulesNumber::new(7).unwrap());
     new.config = new.config.clone().with_upgrades(Policy::Raise);
     restart_all(new);
-    assert!(new.run_until(Span::secs(30), |it| member(it, 0).rules_number() == RulesNumber::NEWEST));
+    assert!(
+        new.run_until(Span::secs(30), |it| member(it, 0).rules_number() == RulesNumber::NEWEST)
+    );
 }
 
 fn the_version_stays<M: ShopMode>() {
@@ -444,14 +458,22 @@ fn a_backup_of_a_later_version_needs_that_program() {
 fn a_large_state_is_restored<M: ShopMode>() {
     let old = &mut founded::<M>(4, 1);
     let name = |nth: u64| format!("{nth:500}");
-    (0..40).for_each(|it| assert_eq!(old.ask(0, &Request::Normal(Command::Like(name(it)))), Ok(Outcome::Done(0))));
+    (0..40).for_each(|it| {
+        assert_eq!(old.ask(0, &Request::Normal(Command::Like(name(it)))), Ok(Outcome::Done(0)))
+    });
     let backup = Backup::new(&backup(old, 0), &old.config, 0);
-    let config = Sandbox::<M>::successor(&old.config).with_limits(Limits { snapshot: 16_000, sessions: 16, ..SMALL });
+    let config = Sandbox::<M>::successor(&old.config).with_limits(Limits {
+        snapshot: 16_000,
+        sessions: 16,
+        ..SMALL
+    });
     let new = &mut Sandbox::<M>::restored(&config, Shop::default(), &backup, 1).unwrap();
     assert_eq!(found(new), Ok(()));
     let like = Request::Normal(Command::Like(name(99)));
     assert_eq!(new.ask(0, &like), Ok(Outcome::Refused(Refusal::StateTooLarge)));
-    (0..30).for_each(|it| assert_eq!(new.ask(0, &Request::Normal(Command::Unlike(name(it)))), Ok(Outcome::Done(0))));
+    (0..30).for_each(|it| {
+        assert_eq!(new.ask(0, &Request::Normal(Command::Unlike(name(it)))), Ok(Outcome::Done(0)))
+    });
     new.run(Span::secs(1));
     assert_eq!(new.ask(0, &like), Ok(Outcome::Done(0)));
     assert_reaches(new, 4, [0, 0, 11]);
@@ -505,7 +527,11 @@ fn a_state_of_megabytes_is_restored() {
 type Kind = fn(lease::Command) -> Request<lease::Command>;
 
 /// The token, if the lease is granted.
-fn acquire<M: AnyMode<State = Table>>(group: &mut Sandbox<M>, kind: Kind, holder: &str) -> Option<u64> {
+fn acquire<M: AnyMode<State = Table>>(
+    group: &mut Sandbox<M>,
+    kind: Kind,
+    holder: &str,
+) -> Option<u64> {
     let (scope, holder) = (Name::new("door").unwrap(), Name::new(holder).unwrap());
     let command = lease::Command::Acquire { scope, holder, duration: Span::secs(60) };
     match group.ask(0, &kind(command)).unwrap() {
@@ -520,7 +546,8 @@ fn leases_and_tokens<M: AnyMode<State = Table>>(kind: Kind) {
     let mut old = Sandbox::<M>::new(&Sandbox::<M>::config(4), table, 1).unwrap();
     let mut last = acquire(&mut old, kind, "ann").unwrap();
     // The second floor is below the tokens of its backup.
-    for (floor, holder, hours) in [(1 << 50, "bob", 24), (7, "eve", -24), (HIGHEST_FLOOR, "ann", 0)] {
+    for (floor, holder, hours) in [(1 << 50, "bob", 24), (7, "eve", -24), (HIGHEST_FLOOR, "ann", 0)]
+    {
         let bytes = backup(&mut old, 0);
         for too_high in [HIGHEST_FLOOR + 1, u64::MAX - 1, u64::MAX] {
             assert_eq!(waiting(&old, &bytes, too_high).err(), Some(BackupError::Floor.into()));
@@ -597,7 +624,10 @@ fn like_alone<M: ShopMode>(group: &mut Sandbox<Merging<M>>, at: usize, by: &str)
     group.config = config.clone().with_contacts([Sandbox::<M>::node(at as u64 + 1)]);
     group.users[1] = group.new_user(1).unwrap();
     group.config = config;
-    assert!(matches!(group.ask(1, &Request::Anyway(Command::Like(by.into()))), Ok(Outcome::Unmerged(_))));
+    assert!(matches!(
+        group.ask(1, &Request::Anyway(Command::Like(by.into()))),
+        Ok(Outcome::Unmerged(_))
+    ));
 }
 
 fn unmerged_changes<M: ShopMode>() {
@@ -671,7 +701,8 @@ fn a_survivor_of_the_first_release_begins_a_group() {
 fn a_member_in_a_static_begins_with_a_backup() {
     let (old, bytes) = stocked::<Plain>(1);
     let config = Sandbox::<Plain>::successor(&old.config);
-    let start = Start::new(&config, NodeId::new(1), Shop::default(), 1).from_backup(bytes, &old.config, 0);
+    let start =
+        Start::new(&config, NodeId::new(1), Shop::default(), 1).from_backup(bytes, &old.config, 0);
     let place = &mut std::mem::MaybeUninit::uninit();
     let member = Member::<Plain>::recover_in(place, old.now, start, [&[], &[]]).unwrap();
     assert_eq!(member.state().figures(), [5, 0, 0]);
