@@ -291,7 +291,8 @@ impl Context<'_> {
     #[cold]
     fn record_head(&mut self) -> u64 {
         let head = self.own.head(self.journal.format);
-        let number = self.record(Kind::Head, encoding!(head));
+        let origin = self.own.origin;
+        let number = self.record(Kind::Head, encoding!(head, origin));
         if self.journal.format == FORMAT {
             let salt = self.own.run.incarnation.number();
             let checksum = self.journal.checksum();

@@ -44,6 +44,9 @@ pub struct Host<M> {
     /// What encodes its large snapshots.
     #[cfg(feature = "alloc")]
     pub encoder: super::Encoder,
+    /// The backup that it gives at each start.
+    #[cfg(feature = "alloc")]
+    pub backup: Option<super::Backup>,
     /// When its process is killed.
     pub fuse: Option<Fuse>,
     /// What changes its outputs, if it lies.
@@ -149,6 +152,8 @@ impl<M: Mode> Host<M> {
             release: u32::MAX,
             #[cfg(feature = "alloc")]
             encoder: super::Encoder::default(),
+            #[cfg(feature = "alloc")]
+            backup: None,
             fuse: None,
             liar: None,
             told: Vec::new(),
@@ -276,6 +281,8 @@ impl<M: Mode<Keys: SandboxKeys>> Sandbox<M> {
             state: self.state.clone(),
             random: self.rng.draw(),
             keys: M::Keys::of(host.node.number()).map(|it| it.metered(&host.meter)),
+            #[cfg(feature = "alloc")]
+            backup: host.backup.clone().map(|it| it.0),
         };
         (self.select_release)(host.release);
         host.member = Some(Member::recover(host.clock.show(self.now), start, [&first, &second])?);

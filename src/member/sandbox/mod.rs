@@ -7,6 +7,8 @@
 
 #[cfg(feature = "alloc")]
 mod background;
+#[cfg(feature = "alloc")]
+mod backup;
 mod conditions;
 mod disk;
 mod host;
@@ -21,6 +23,8 @@ pub use super::hybrid::liar::{Liar, false_notes, false_points, false_time};
 pub use super::{merging::view::Inside, raft::tap::Tap};
 #[cfg(feature = "alloc")]
 pub use background::Encoder;
+#[cfg(feature = "alloc")]
+pub use backup::Backup;
 pub use conditions::{
     Backlog, Clock, Conditions, Exception, Families, Family, Link, Processor, Setting, Work, scaled,
 };

@@ -130,6 +130,10 @@ impl StateMachine for Shop {
         }
     }
 
+    fn group_begins(&mut self, _: quorate::id::Index) {
+        self.likes.group_begins();
+    }
+
     fn newest_version() -> u32 {
         if RELEASE.get() == Release::Second { 2 } else { 1 }
     }

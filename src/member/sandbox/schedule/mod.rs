@@ -11,6 +11,8 @@ mod healing;
 mod liars;
 mod operator;
 mod proposals;
+#[cfg(feature = "alloc")]
+mod restores;
 mod watch;
 
 pub use action::Action;
@@ -231,6 +233,10 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
                 let number = self.group.rng.draw();
                 self.note(self.group.node_at(at), &Note::Reading(number))?;
                 let _ = self.group.step(at, Input::Read(number));
+                #[cfg(feature = "alloc")]
+                if choice >= 224 {
+                    let _ = self.group.step(at, Input::Backup);
+                }
             }
             Action::Query => self.query(user, choice)?,
             Action::Propose => self.propose(at, choice)?,
