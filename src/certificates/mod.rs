@@ -13,6 +13,7 @@ mod share;
 mod sign;
 mod signature;
 mod signed;
+mod tree;
 mod vault;
 mod verify;
 
@@ -24,5 +25,6 @@ pub use signed::{
     Begun, Certificate, Proofs, Signed, SignedNewView, SignedPrepared, SignedStable,
     SignedViewChange,
 };
+pub use tree::{Parent, Tree};
 pub use vault::{Kept, Vault};
 pub use verify::{Attestation, Bounds, Verify};

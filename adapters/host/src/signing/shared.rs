@@ -13,7 +13,7 @@
 use super::hash::{context, digest};
 use super::keys::Keys;
 use super::wire::{MOST_COMMAND, Signature};
-use quorate::__private::certificates::Path;
+use quorate::__private::certificates::{Path, Tree};
 use quorate::id::Digest;
 
 /// The most statements with one signature.
@@ -42,11 +42,7 @@ pub(crate) fn split(bytes: &[u8]) -> (&[u8], Option<Path<'_>>) {
 
 /// What was signed, if these signed bytes of a statement are a leaf.
 pub(super) fn root_of(statement: &[u8], path: Path<'_>) -> Vec<u8> {
-    let step = |own: Digest, (level, other): (usize, &[u8; 32])| match path.sides >> level & 1 {
-        0 => parent(own.bytes(), other),
-        _ => parent(other, own.bytes()),
-    };
-    [DOMAIN, path.siblings.iter().enumerate().fold(leaf(statement), step).bytes()].concat()
+    [DOMAIN, path.root(leaf(statement), parent).bytes()].concat()
 }
 
 fn leaf(statement: &[u8]) -> Digest {
@@ -68,23 +64,14 @@ pub(super) fn sign(
 
 /// The bytes to sign for these statements, and their paths.
 pub(super) fn tree(statements: impl Iterator<Item = Vec<u8>>) -> (Vec<u8>, Vec<Vec<u8>>) {
-    let mut level = Vec::from_iter(statements.map(|it| leaf(&it)));
-    let mut paths = vec![Vec::new(); level.len()];
-    // No statement has this digest.
-    level.resize(level.len().next_power_of_two(), Digest::NULL);
-    let mut depth = 0_u8;
-    while level.len() > 1 {
-        for (place, path) in paths.iter_mut().enumerate() {
-            path.extend(level.get(place >> depth ^ 1).into_iter().flat_map(Digest::bytes));
-        }
-        level = Vec::from_iter(
-            level.as_chunks().0.iter().map(|[left, right]| parent(left.bytes(), right.bytes())),
-        );
-        depth = depth.saturating_add(1);
-    }
-    for (place, path) in (0..=u8::MAX).zip(&mut paths) {
+    let leaves = Vec::from_iter(statements.map(|it| leaf(&it)));
+    let tree = Tree::new(leaves.iter().copied(), parent);
+    let path = |place| {
+        let mut path = Vec::from_iter(tree.siblings(place).flatten().copied());
+        let depth = u8::try_from(path.len() / 32).unwrap_or(u8::MAX);
         path.extend([place, depth].iter().chain(EMPTY.iter().skip(2)));
-    }
-    let root = level.first().unwrap_or(&Digest::NULL);
-    ([DOMAIN, root.bytes()].concat(), paths)
+        path
+    };
+    let paths = (0..=u8::MAX).take(leaves.len()).map(path).collect();
+    ([DOMAIN, tree.root().bytes()].concat(), paths)
 }
