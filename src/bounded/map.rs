@@ -100,7 +100,7 @@ impl<K: Ord, V, const N: usize> Map<K, V, N> {
         self.pairs.shrink();
     }
 
-    pub(crate) fn retain(&mut self, stays: impl Fn(&K, &V) -> bool) {
+    pub(crate) fn retain(&mut self, mut stays: impl FnMut(&K, &V) -> bool) {
         self.pairs.retain(|it| stays(&it.0, &it.1));
     }
 

@@ -56,6 +56,9 @@ pub struct Charter<C, H> {
     /// The most critical commands in one opening, and their most bytes.
     most: usize,
     most_bytes: u32,
+    /// From rules 8 on: the most bytes of an opening's commands, while `most_bytes` bounds each of them. Each member makes the entries of
+    /// an opening itself, and one that lags fetches them in several messages.
+    pub(crate) opening_bytes: u32,
     /// After how many seats those of former members are given again.
     pub(crate) most_seats: usize,
     /// Whether a successor takes its predecessor's slot if there is no other. The host must then end a council whose slots stay the same.
@@ -115,6 +118,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             former: members,
             most: (limits.batch.saturating_sub(1) / 2).clamp(1, COMMANDS),
             most_bytes: limits.batch_bytes,
+            opening_bytes: limits.batch_bytes,
             most_seats: MOST.members,
             replaces_in_place: false,
             newcomers: List::new(),

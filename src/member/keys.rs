@@ -13,6 +13,8 @@ pub type PublicKey = [u8; 32];
 
 /// One private key, with a signature scheme and a hash function that all members and clients share.
 ///
+/// A member signs up to 32 answers at once: it gives [`sign`](Self::sign) the root of a Merkle tree, and each client its path.
+///
 /// `examples/tour/src/keys.rs` implements it with the crates `ed25519-zebra` and `blake3`.
 ///
 /// ```
@@ -30,6 +32,10 @@ pub trait Keys: 'static {
     /// The state of a hash function without known collisions, such as BLAKE3 or SHA-256.
     type Hasher: Default;
 
+    /// Whether [`verify_all`](Self::verify_all) is faster than single checks. A busy member then lets a request wait for others, for at most
+    /// a 200th of the election timeout.
+    const VERIFIES_TOGETHER: bool = false;
+
     /// Hashes more bytes.
     fn update(hasher: &mut Self::Hasher, bytes: &[u8]);
 
@@ -45,6 +51,17 @@ pub trait Keys: 'static {
     /// Whether `key` has signed the hash. All members must give the same answer for any bytes, or a liar can silence a correct member.
     /// For Ed25519 the rules of ZIP 215 ensure that.
     fn verify(&self, key: &PublicKey, hash: &[u8; 32], proof: &Self::Proof) -> bool;
+
+    /// Whether [`verify`](Self::verify) would accept each of these keys, hashes and proofs. After `false`, a member checks each alone.
+    ///
+    /// A member calls this with 2 to 64 signatures of clients, if it has an allocator and [`VERIFIES_TOGETHER`](Self::VERIFIES_TOGETHER) is
+    /// set. A batch verification of Ed25519 needs factors that no signer can predict.
+    fn verify_all<'a>(
+        &self,
+        mut all: impl Iterator<Item = (&'a PublicKey, &'a [u8; 32], &'a Self::Proof)>,
+    ) -> bool {
+        all.all(|(key, hash, proof)| self.verify(key, hash, proof))
+    }
 }
 
 /// The keys of a member or client that signs nothing. There is no such value.

@@ -101,6 +101,7 @@ mod keys;
 mod log;
 mod merging;
 mod mode;
+mod paths;
 mod proposals;
 mod raft;
 mod reads;

@@ -25,17 +25,22 @@ pub(super) const WITH_END: u8 = 2;
 /// Asks whether the member has room for a critical command. A ticket says yes. A program with rules 7 always gives one.
 pub(super) const WITH_ROOM: &[u8] = &[3];
 
+/// A client asks a crowded group for room once in so many election timeouts.
+pub(super) const BETWEEN_KNOCKS: u64 = 6;
+
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Attempt {
     /// A random number of the client's start.
     pub(super) client: u64,
-    /// It rises, from 1.
+    /// It rises, from 1 or from [`Attempt::READS_PATHS`].
     pub(super) number: u64,
 }
 
 impl Attempt {
     /// That of a request which a member makes, or which asks for an end.
     pub(super) const NONE: Self = Self { client: 0, number: 0 };
+    /// The numbers of a signing client begin here if it reads [paths](super::paths). A program with rules 7 only sends them back.
+    pub(super) const READS_PATHS: u64 = 1 << 63;
 }
 
 #[derive(Clone, Copy)]
@@ -87,6 +92,10 @@ pub(super) enum Reply {
     End,
     /// Many other commands wait. This refuses a question. A command is kept, and gets its answer later. A program with rules 7 ignores it.
     Crowded,
+    /// The member now has the room that the client has [asked for](WITH_ROOM).
+    Room,
+    /// A proof follows, then a [path](super::paths) to the root that it signs, and then the verdict.
+    Shared,
 }
 
 /// Asks for the first end of a council after a generation, of those since the client's newest contact has been a member.
@@ -187,6 +196,8 @@ impl_codec!(enum Reply {
     10 => Signed,
     11 => End,
     12 => Crowded,
+    13 => Room,
+    14 => Shared,
 });
 
 /// What all signatures of a group are bound to.

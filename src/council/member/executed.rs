@@ -23,6 +23,8 @@ pub struct LastRequest {
 
 crate::impl_codec!(struct LastRequest { client, sequence, name });
 
+pub(super) type Names = List<LastRequest, PLACES>;
+
 /// What has happened to a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Fate {
@@ -41,7 +43,7 @@ pub(super) enum Fate {
 struct History {
     /// The number of the last request that was executed.
     last: u64,
-    /// Its name, if that is known. Each image of the log has it, for all clients.
+    /// Its name, if that is known. The log has it, for all clients.
     name: Option<Digest>,
     /// All executed requests with a higher number than this one are in `recent`.
     since: u64,
@@ -131,13 +133,13 @@ impl Executed {
     }
 
     /// The last request of each client that was not returned before.
-    pub(super) fn take_unsaved(&mut self) -> List<LastRequest, PLACES> {
+    pub(super) fn take_unsaved(&mut self) -> Names {
         let unsaved = self.clients.iter_mut().filter(|it| it.1.is_unsaved);
         List::first_of(unsaved.filter_map(|(client, it)| it.save(*client)))
     }
 
     /// The last request of each client.
-    pub(super) fn all(&mut self) -> List<LastRequest, PLACES> {
+    pub(super) fn all(&mut self) -> Names {
         List::first_of(self.clients.iter_mut().filter_map(|(client, it)| it.save(*client)))
     }
 }

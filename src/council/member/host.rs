@@ -140,6 +140,10 @@ pub trait Host<S: StateMachine, P: Clone, Q> {
     fn write(&mut self, receipt: Option<Receipt>);
     /// Stores a state. The machine gets the checkpoint when that is durable.
     fn store(&mut self, council: &Council<S>, checkpoint: Checkpoint, state: &[u8]);
+    /// Whether a restart also gets the [`Record::Executed`] from before a [`Record::Image`], so that an image need not repeat them.
+    fn keeps_executed(&self, _: &S) -> bool {
+        false
+    }
 
     /// Answers a client's last request, which has this name.
     fn answer(&mut self, council: &Council<S>, client: ClientId, name: Digest);

@@ -1,5 +1,6 @@
 //! Performs the machine's outputs: signs messages, and adds certificates to writes.
 
+use super::executed::{Executed, Names};
 use super::payloads::is_needed;
 use super::{CouncilMember, Host, Packet, Record, SignedRequest, StateBytes};
 use crate::bounded::{List, Shared, apart};
@@ -60,7 +61,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         if matches!(write, Write::Stable(_)) {
             drop(record);
             self.drop_old(host);
-            self.write_image(Some(receipt), host);
+            self.compact_log(Some(receipt), host);
         } else {
             host.record(record);
             host.write(Some(receipt));
@@ -147,10 +148,26 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
 
     /// Writes a full image to the log. Only valid between two steps, or when the last one has made a checkpoint stable.
     pub(crate) fn write_image(&mut self, receipt: Option<Receipt>, host: &mut impl Host<S, P, Q>) {
+        self.write_image_with(Executed::all, receipt, host);
+    }
+
+    /// The same without the names that the host keeps.
+    pub(super) fn compact_log(&mut self, receipt: Option<Receipt>, host: &mut impl Host<S, P, Q>) {
+        let is_kept = host.keeps_executed(self.council.state());
+        let names = if is_kept { Executed::take_unsaved } else { Executed::all };
+        self.write_image_with(names, receipt, host);
+    }
+
+    fn write_image_with(
+        &mut self,
+        names: fn(&mut Executed) -> Names,
+        receipt: Option<Receipt>,
+        host: &mut impl Host<S, P, Q>,
+    ) {
         self.logged = 0;
         host.record(Record::Image);
         self.payloads.values().for_each(|(at, bytes)| host.record(Record::Payload(*at, bytes)));
-        host.record(Record::Executed(&self.executed.all()));
+        host.record(Record::Executed(&names(&mut self.executed)));
         for write in self.council.pbft().image() {
             host.record(with_proof(&mut self.vault, write, host.signer()));
         }

@@ -124,7 +124,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         }
         // A restart must have room for all payloads of the log.
         if self.logged >= many || (IS_INLINE && self.payloads.len() < before) {
-            self.write_image(None, host);
+            self.compact_log(None, host);
         }
     }
 

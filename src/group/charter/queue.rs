@@ -13,7 +13,7 @@ use crate::state_machine::Position;
 /// From rules 8 on, no client's command waits for more openings than these. Its client would give up before it takes effect.
 const OPENINGS: usize = 8;
 
-/// How many openings the queue needs, and what the last of them holds. It follows from the queue, so no snapshot has it.
+/// How many openings the queue needs under rules 8, and what the last of them holds. It follows from the queue, so no snapshot has it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Backlog {
     openings: usize,
@@ -41,16 +41,24 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         self.rules >= RulesNumber::EIGHTH && self.backlog.openings >= OPENINGS
     }
 
+    /// About how many commands like those that wait the queue takes. `None` while one opening has room for all.
+    pub(crate) fn capacity(&self) -> Option<usize> {
+        let Backlog { openings, commands, .. } = self.backlog;
+        let each =
+            self.queue.len().saturating_sub(commands).checked_div(openings.checked_sub(1)?)?;
+        Some(each.saturating_mul(OPENINGS - 1))
+    }
+
     /// Call this whenever commands have left the queue.
     pub(super) fn count_backlog(&mut self) {
         let add =
-            |all: Backlog, it: &Critical<C>| all.with(&it.command, self.most, self.most_bytes);
+            |all: Backlog, it: &Critical<C>| all.with(&it.command, self.most, self.opening_bytes);
         self.backlog = self.queue.iter().fold(Backlog::NONE, add);
     }
 
     /// Returns whether the queue has had room.
     fn enqueue(&mut self, critical: Critical<C>) -> bool {
-        let backlog = self.backlog.with(&critical.command, self.most, self.most_bytes);
+        let backlog = self.backlog.with(&critical.command, self.most, self.opening_bytes);
         self.queue.push(critical).map(|()| self.backlog = backlog).is_ok()
     }
 

@@ -227,7 +227,13 @@ impl<R: Codec> Normal<R> {
                 client::Reply::NotLeader { leader: None }
             }
             (
-                Reply::Ticket { .. } | Reply::Signed | Reply::End | Reply::Foreign | Reply::Crowded,
+                Reply::Ticket { .. }
+                | Reply::Signed
+                | Reply::End
+                | Reply::Foreign
+                | Reply::Crowded
+                | Reply::Room
+                | Reply::Shared,
                 _,
             )
             | (_, Some(Sent { stage: Stage::Knocking, .. })) => return,

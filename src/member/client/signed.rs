@@ -2,6 +2,7 @@
 //!
 //! A client that `f + 1` members have called crowded asks for room before it signs a command, until `f + 1` have some. One of them is correct,
 //! so liars neither hold a client back nor let it in. After half of its time it gives up, because the command needs the other half.
+//! A command that the charter has refused as [full](crate::group::Answer::Full) has no effect, so the client asks for room and signs it again.
 
 use super::chain::Chain;
 use super::{Context, Outcome, Output, Own, Refusal};
@@ -11,15 +12,17 @@ use crate::codec::{Codec, decode_all};
 use crate::group::{Decree, OPERATOR};
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Digest, EntryId, Members, NodeId, Slot};
-use crate::limits::MOST;
+use crate::limits::{IS_INLINE, MOST};
 use crate::machine::Machine;
 use crate::member::buffers::bytes_of;
 use crate::member::config::slot_among;
 use crate::member::encoded::{Command, SharedCommand};
+use crate::member::paths::{read_path, root_of};
 use crate::member::requests::{
-    Ask, Attempt, DECREE, Reply, SignedDecree, Verdict, WITH_ROOM, identity, name_of_answer,
+    Ask, Attempt, BETWEEN_KNOCKS, DECREE, Reply, SignedDecree, Verdict, WITH_ROOM, identity,
+    name_of_answer,
 };
-use crate::member::{Bytes, Keys};
+use crate::member::{Bytes, Keys, PublicKey};
 use crate::quorum;
 use crate::rng::Rng;
 use crate::state_machine::Position;
@@ -64,9 +67,6 @@ enum Awaits {
     Verdict,
 }
 
-/// A client asks a crowded group for room once in so many election timeouts.
-const BETWEEN_KNOCKS: u64 = 6;
-
 fn config(own: &Own, resend: Span, give_up: Span) -> broadcast::Config {
     // Clients that have begun together must not repeat together.
     let spread = Rng::new(own.number).below(resend.divided(4).as_micros());
@@ -75,10 +75,30 @@ fn config(own: &Own, resend: Span, give_up: Span) -> broadcast::Config {
     broadcast::Config { members, first: 0, resend, give_up }
 }
 
+/// The verdict in a reply, if `key` has signed it for the request with this name.
+fn verdict_in<R: Codec, K: Keys>(
+    keys: &K,
+    key: &PublicKey,
+    request: Digest,
+    reply: Reply,
+    mut rest: &[u8],
+) -> Option<Verdict<R>> {
+    let proof = Codec::decode(&mut rest).ok()?;
+    let path = match reply {
+        Reply::Signed => None,
+        Reply::Shared if !IS_INLINE => Some(read_path(&mut rest).ok()?),
+        _ => return None,
+    };
+    let name = name_of_answer::<K>(request, &|sink| sink.put(rest));
+    let signed = path.map_or(name, |it| root_of::<K>(name, it));
+    keys.verify(key, signed.bytes(), &proof).then(|| decode_all(rest).ok())?
+}
+
 impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
     pub(super) fn new(own: &Own, (id, keys): (ClientId, K)) -> Self {
-        let (identity, attempt) =
-            (identity::<K>(&own.config), Attempt { client: !own.number, number: 0 });
+        let identity = identity::<K>(&own.config);
+        let number = if IS_INLINE { 0 } else { Attempt::READS_PATHS };
+        let attempt = Attempt { client: !own.number, number };
         Self {
             id,
             keys,
@@ -136,6 +156,12 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
             (Ok(Verdict::Said(crate::group::Answer::NotAllowed)), None) if self.needs_rules_8 => {
                 self.end(Outcome::Refused(Refusal::TooNew), cx);
             }
+            (Ok(Verdict::Said(crate::group::Answer::Full)), None)
+                if self.id != OPERATOR && self.time_for_room(cx) > Span::ZERO =>
+            {
+                self.crowded = Members::first(cx.own.config.contacts.len());
+                self.begin(cx);
+            }
             (Ok(Verdict::Unfit(why)), None) => self.withdraw(why.refusal(), cx),
             (Ok(verdict), None) => self.end(verdict.outcome(Outcome::Done), cx),
         }
@@ -156,6 +182,10 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
     fn must_ask_for_room(&self, own: &Own) -> bool {
         let is_crowded = self.crowded.len() > quorum::liars(own.config.contacts.len());
         is_crowded && self.refusal.is_none() && self.id != OPERATOR
+    }
+
+    fn time_for_room(&self, cx: &Context<'_, R>) -> Span {
+        self.gives_up_at.since(cx.now.mono).minus(cx.own.timeout.divided(2))
     }
 
     fn sign(&mut self, cx: &mut Context<'_, R>) {
@@ -195,7 +225,7 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
         let timeout = cx.own.config.timeout;
         self.machine.renew(match round.awaits {
             Awaits::Room(_) => {
-                config(cx.own, timeout.times(BETWEEN_KNOCKS), left.minus(cx.own.timeout.divided(2)))
+                config(cx.own, timeout.times(BETWEEN_KNOCKS), self.time_for_room(cx))
             }
             Awaits::Number(_) | Awaits::Verdict => config(cx.own, timeout, left),
         });
@@ -241,7 +271,7 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
         &mut self,
         (node, attempt): (NodeId, Attempt),
         reply: Reply,
-        mut rest: &[u8],
+        rest: &[u8],
         cx: &mut Context<'_, R>,
     ) {
         let contacts = &cx.own.config.contacts;
@@ -250,18 +280,9 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
         else {
             return;
         };
-        let mut verdict = || {
-            let (key, proof) =
-                (contacts.get(from.position())?.key?, Codec::decode(&mut rest).ok()?);
-            self.keys
-                .verify(
-                    &key,
-                    name_of_answer::<K>(round.name, &|sink| sink.put(rest)).bytes(),
-                    &proof,
-                )
-                .then(|| decode_all(rest).ok())?
-        };
-        let answer = match (reply, verdict(), &mut round.awaits) {
+        let key = contacts.get(from.position()).and_then(|it| it.key);
+        let verdict = key.and_then(|key| verdict_in(&self.keys, &key, round.name, reply, rest));
+        let answer = match (reply, verdict, &mut round.awaits) {
             (Reply::Crowded, _, awaits) => {
                 self.crowded = self.crowded.with(from);
                 if matches!(awaits, Awaits::Number(_)) && self.must_ask_for_room(cx.own) {
@@ -269,7 +290,7 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
                 }
                 return;
             }
-            (Reply::Ticket { .. }, _, Awaits::Room(given)) => {
+            (Reply::Ticket { .. } | Reply::Room, _, Awaits::Room(given)) => {
                 *given = given.with(from);
                 if given.len() > quorum::liars(contacts.len()) {
                     // The command follows the question for the number at once.
@@ -281,12 +302,12 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
             // These have no signature, so they end only a question.
             (Reply::Foreign, _, Awaits::Number(_)) => Err(Refusal::OtherConfig),
             (Reply::Rejected, _, Awaits::Number(_)) => Err(Refusal::UnknownKey),
-            (Reply::Signed, Some(Verdict::Last(number)), Awaits::Number(numbers)) => {
+            (_, Some(Verdict::Last(number)), Awaits::Number(numbers)) => {
                 let _ = numbers.insert(from, number);
                 self.adopt_number(quorum::correct(contacts.len()), cx);
                 return;
             }
-            (Reply::Signed, Some(verdict), Awaits::Verdict) => Ok(verdict),
+            (_, Some(verdict), Awaits::Verdict) => Ok(verdict),
             _ => return,
         };
         // The signature names the request, so the answer needs no position.

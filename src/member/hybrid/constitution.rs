@@ -6,6 +6,7 @@ use crate::codec::{Malformed, NoRoom, Sink, decode_all};
 use crate::group::wiring::Governing;
 use crate::group::{Answer, Charter, Decree, OPERATOR, Seat, Seats};
 use crate::id::{ClientId, Members, NodeId, Slot};
+use crate::limits::SERVER;
 use crate::member::config::{FIRST_RULES, Nodes};
 use crate::member::encoded::Command;
 use crate::member::keys::HashOf;
@@ -14,6 +15,9 @@ use crate::member::{Config, Keys, Node};
 use crate::quorum;
 use crate::rules::RulesNumber;
 use crate::state_machine::{Position, StateMachine};
+
+/// An opening may have the bytes of so many messages. With those of one short frame, an epoch would serve about 14 commands.
+const MESSAGES: u32 = 64;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Constitution<K> {
@@ -34,6 +38,7 @@ impl<K: Keys> Constitution<K> {
         let mut charter = Charter::with_rules(config.founding_slots(), &limits, FIRST_RULES);
         charter.most_seats = limits.members;
         charter.replaces_in_place = true;
+        charter.opening_bytes = limits.batch_bytes.saturating_mul(MESSAGES).min(SERVER.batch_bytes);
         Self { charter, founders: config.founders.clone(), slots: Members::first(limits.members) }
     }
 
@@ -132,7 +137,7 @@ impl<K: Keys> Constitution<K> {
         let change = decode_all(bytes).ok()?;
         let newcomer = match change {
             Change::Remove(_) => None,
-            _ if self.keeps_pending() => return None,
+            _ if self.has_rules_8() => return None,
             Change::Add(id, key) => Some(Node::new(id).with_key(key)),
             Change::Replace { .. } => return None,
         };
@@ -141,7 +146,7 @@ impl<K: Keys> Constitution<K> {
         changes.then_some(Prospect { members, newcomer })
     }
 
-    fn keeps_pending(&self) -> bool {
+    pub(super) fn has_rules_8(&self) -> bool {
         self.rules_number() >= Some(RulesNumber::EIGHTH)
     }
 
@@ -201,7 +206,7 @@ impl<K: Keys> StateMachine for Constitution<K> {
             return self.charter.apply_request(request, at, decree);
         };
         let Ok(change) = decode_all(bytes) else { return Answer::NotAllowed };
-        if self.keeps_pending() {
+        if self.has_rules_8() {
             self.change(request, at, &change)
         } else {
             self.change_at_once(request, at, &change)

@@ -1,12 +1,14 @@
 //! The messages and the records of the council's member.
 
 use super::Hybrid;
+use super::checks::Gathered;
 use super::constitution::Constitution;
 use super::critical::Callers;
 use super::keyring::{Checked, Keyring, payload_digest, state_digest};
 use super::messages::Topic;
 use super::recall::Recall;
 use super::seen::Seen;
+use super::states::LastState;
 use super::upgrade::{UPGRADE, objection};
 use crate::bounded::{Shared, apart};
 use crate::certificates::{Accusation, Rejected, Sign, Signed, Verify};
@@ -63,6 +65,8 @@ pub(super) struct Surroundings<K: Keys> {
     pub(super) witness: Witness<K::Proof>,
     pub(super) callers: Callers,
     pub(super) seen: Seen<K::Proof>,
+    pub(super) gathered: Gathered<K>,
+    pub(super) last_state: LastState,
 }
 
 impl<K: Keys> Surroundings<K> {
@@ -72,15 +76,23 @@ impl<K: Keys> Surroundings<K> {
     ) -> CouncilHost<'a, 'b, K> {
         CouncilHost { own: self, cx }
     }
+
+    /// Writes a state of the council whose present state is `present`.
+    pub(super) fn record_state(
+        &mut self,
+        present: &Constitution<K>,
+        checkpoint: Checkpoint,
+        state: &[u8],
+        cx: &mut Context<'_>,
+    ) {
+        let generation = present.has_rules_8().then_some(self.ring.generation());
+        self.last_state.record(checkpoint, state, generation, cx);
+    }
 }
 
 pub(super) struct CouncilHost<'a, 'b, K: Keys> {
     own: &'a mut Surroundings<K>,
     cx: &'a mut Context<'b>,
-}
-
-pub(super) fn record_state(checkpoint: Checkpoint, state: &[u8], cx: &mut Context<'_>) {
-    cx.record_with(Kind::CouncilState, encoding!(checkpoint), state);
 }
 
 impl<K: Keys> Host<Constitution<K>, K::Proof, SignedDecree<K::Proof>> for CouncilHost<'_, '_, K> {
@@ -153,9 +165,14 @@ impl<K: Keys> Host<Constitution<K>, K::Proof, SignedDecree<K::Proof>> for Counci
         }
     }
 
-    fn store(&mut self, _: &Council<Constitution<K>>, checkpoint: Checkpoint, state: &[u8]) {
+    fn store(&mut self, council: &Council<Constitution<K>>, checkpoint: Checkpoint, state: &[u8]) {
         self.cx.journal.written.checkpoint = Some((self.own.ring.generation(), checkpoint));
-        record_state(checkpoint, state, self.cx);
+        self.own.record_state(council.state(), checkpoint, state, self.cx);
+    }
+
+    /// A program with rules 7 reads only the names after the last image of the council.
+    fn keeps_executed(&self, state: &Constitution<K>) -> bool {
+        state.has_rules_8()
     }
 
     fn answer(&mut self, council: &Council<Constitution<K>>, client: ClientId, name: Digest) {
@@ -265,8 +282,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 match Part::named(digest) {
                     Some(part) => member.on_part(now, from, part, bytes, host),
                     None => apart(|| {
-                        let it =
-                            host.own.ring.check_payload(config, (digest, bytes), |_| false, admits);
+                        let it = host.own.check_payload(config, (digest, bytes), |_| false, admits);
                         it.as_ref().map(|it| member.on_payload(now, it, host)).ok_or(Malformed)
                     })?,
                 }
@@ -331,13 +347,14 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 .map_err(|_| Malformed)?;
         }
         let payload = match signed.what {
-            Message::Vote(it) if self.council.is_proposal(from, &signed.what) => ring
-                .check_payload(
+            Message::Vote(it) if self.council.is_proposal(from, &signed.what) => {
+                self.host.check_payload(
                     &cx.own.config,
                     (it.value.digest, bytes),
                     |it| self.council.has_request(&it.signed),
                     &|it| objection(self.group.replica().state(), &it.request).is_none(),
-                ),
+                )
+            }
             _ => None,
         };
         self.council.on_message(

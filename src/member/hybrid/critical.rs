@@ -1,7 +1,7 @@
 //! Takes signed requests to the council, and answers their clients.
 
 use super::council::Surroundings;
-use super::intake::Intake;
+use super::intake::{Intake, Load};
 use super::keyring::Checked;
 use super::roll_call::Attendance;
 use super::upgrade::objection;
@@ -13,11 +13,12 @@ use crate::council::member::{Host, Packet};
 use crate::group::wiring::{Governing, Wiring};
 use crate::group::{Answer, OPERATOR, client_of};
 use crate::id::{ClientId, Digest, EntryId, Index, Slot};
-use crate::limits::MOST;
+use crate::limits::{IS_INLINE, MOST, by_backend};
 use crate::member::buffers::Encoding;
 use crate::member::encoded::Command;
 use crate::member::growth::Room;
 use crate::member::mode::{Context, Drive};
+use crate::member::paths::{SHARED, tree_of, write_path};
 use crate::member::requests::{
     Attempt, Caller, DECREE, Reply, SignedDecree, Unfit, Verdict, name_of_answer,
 };
@@ -32,6 +33,14 @@ pub(super) struct Callers {
     /// The last certified entry at which none of them had a response.
     checked_at: Option<EntryId>,
     intake: Intake,
+}
+
+/// A client whose command has taken effect.
+struct Served<R> {
+    to: Caller,
+    client: ClientId,
+    request: Digest,
+    verdict: Verdict<R>,
 }
 
 impl<K: Keys> Surroundings<K> {
@@ -63,9 +72,20 @@ impl<K: Keys> Surroundings<K> {
     ) {
         if let Some(&(to, ..)) = self.callers.all.get(&client).filter(|it| it.1 == name) {
             self.callers.all.remove(&client);
-            if !self.sign_answer(to, client, name, encoding!(verdict), cx) {
-                self.sign_answer(to, client, name, encoding!(Verdict::<()>::TooLong), cx);
-            }
+            self.answer_alone(to, client, name, verdict, cx);
+        }
+    }
+
+    fn answer_alone(
+        &mut self,
+        to: Caller,
+        client: ClientId,
+        request: Digest,
+        verdict: &Verdict<impl Codec>,
+        cx: &mut Context<'_>,
+    ) {
+        if !self.sign_answer(to, client, request, encoding!(verdict), cx) {
+            self.sign_answer(to, client, request, encoding!(Verdict::<()>::TooLong), cx);
         }
     }
 
@@ -82,14 +102,19 @@ impl<K: Keys> Surroundings<K> {
         cx.answer(to, encoding!(Reply::Signed, proof; |sink| verdict(sink)))
     }
 
-    /// Whether the request with this name has the signature of its client.
-    fn is_genuine(&mut self, config: &Config, name: Digest, it: &SignedDecree<K::Proof>) -> bool {
-        let check = || self.ring.is_genuine(config, name, it);
-        // Only the keys in the configuration never change.
-        if it.client == OPERATOR || config.clients.get(&it.client).is_some() {
-            self.seen.is_genuine(it.client, name, &it.proof, check)
-        } else {
-            check()
+    /// Answers these clients with one signature.
+    fn conclude_together<R: Codec>(&mut self, all: &[Served<R>], cx: &mut Context<'_>) {
+        let name = |it: &Served<R>| name_of_answer::<K>(it.request, encoding!(it.verdict));
+        let tree = tree_of::<K>(all.iter().map(name));
+        let proof = self.ring.keys.sign(tree.root().bytes());
+        for (place, it) in (0..=u8::MAX).zip(all) {
+            let path: Encoding<'_> = &|sink| write_path(&tree, place, sink);
+            let answer: Encoding<'_> =
+                encoding!(Reply::Shared, proof; |sink| path(sink).and(it.verdict.encode(sink)));
+            // Without a path, the answer may still fit into a frame.
+            if !cx.answer(it.to, answer) {
+                self.answer_alone(it.to, it.client, it.request, &it.verdict, cx);
+            }
         }
     }
 }
@@ -105,11 +130,34 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             other => other
                 .ok()
                 .filter(|it| it.salt == from.attempt)
-                .and_then(|it| self.check_request(config, it)),
+                .and_then(|it| self.host.ring.decode(config, it)),
         };
-        match request {
-            Some(it) => self.consider(from, it, cx),
-            None => cx.reply(from, Reply::Rejected),
+        let Some(request) = request else { return cx.reply(from, Reply::Rejected) };
+        let waiting = self.backlog();
+        if let Some(it) = self.host.gather(config, cx.now.mono, waiting, from, request) {
+            self.take_unchecked(from, it, cx);
+        }
+    }
+
+    #[inline(always)]
+    fn take_unchecked(&mut self, from: Caller, request: Checked<K>, cx: &mut Context<'_>) {
+        if self.is_genuine(&cx.own.config, &request) {
+            self.consider(from, request, cx);
+        } else {
+            cx.reply(from, Reply::Rejected);
+        }
+    }
+
+    /// Takes the requests that have waited for a check together, once that is due.
+    pub(super) fn take_gathered(&mut self, cx: &mut Context<'_>) {
+        if self.phase != Phase::Running {
+            // The clients repeat them.
+            return self.host.gathered.clear();
+        }
+        let Some(mut all) = self.host.take_gathered(&cx.own.config, cx.now.mono) else { return };
+        all.reverse();
+        while let Some(it) = all.pop() {
+            self.take_unchecked(it.from, it.request, cx);
         }
     }
 
@@ -122,14 +170,28 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         self.council.council().waiting().saturating_add(self.constitution().charter().queue().len())
     }
 
-    fn is_crowded(&mut self, cx: &Context<'_>) -> bool {
-        let waiting = self.backlog();
-        self.intake(cx).is_crowded(waiting)
+    fn load(&self) -> Load {
+        Load { waiting: self.backlog(), capacity: self.constitution().charter().capacity() }
     }
 
-    pub(super) fn invite_client(&mut self, cx: &Context<'_>) -> bool {
-        let waiting = self.backlog();
-        self.intake(cx).invite(waiting)
+    fn is_crowded(&mut self, cx: &Context<'_>) -> bool {
+        let load = self.load();
+        self.intake(cx).is_crowded(load)
+    }
+
+    pub(super) fn invite_client(&mut self, from: Caller, cx: &Context<'_>) -> bool {
+        let load = self.load();
+        self.intake(cx).ask(from, load)
+    }
+
+    /// Tells the clients that have found no room, as far as there is some now.
+    pub(super) fn invite_next(&mut self, cx: &mut Context<'_>) {
+        if self.host.callers.intake.has_line() && self.phase == Phase::Running {
+            let load = self.load();
+            while let Some(next) = self.intake(cx).invite_next(load) {
+                cx.reply(next, Reply::Room);
+            }
+        }
     }
 
     /// Answers the question for a client's last number.
@@ -201,10 +263,11 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         config: &Config,
         signed: SignedDecree<K::Proof>,
     ) -> Option<Checked<K>> {
-        self.host.ring.decode(config, signed).filter(|it| {
-            self.council.has_request(&it.signed)
-                || self.host.is_genuine(config, it.name, &it.signed)
-        })
+        self.host.ring.decode(config, signed).filter(|it| self.is_genuine(config, it))
+    }
+
+    fn is_genuine(&mut self, config: &Config, it: &Checked<K>) -> bool {
+        self.council.has_request(&it.signed) || self.host.is_genuine(config, it.name, &it.signed)
     }
 
     pub(super) fn take_request(&mut self, from: Slot, it: Checked<K>, cx: &mut Context<'_>) {
@@ -259,10 +322,27 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         if self.host.callers.checked_at.replace(certified) == Some(certified) {
             return;
         }
-        for (&client, &(_, name, at)) in self.host.callers.all.clone().iter() {
-            if let Some(response) = at.and_then(|at| self.group.responses(client, at).next()) {
-                self.host.conclude((client, name), &Verdict::Applied(response.clone()), cx);
-                self.intake(cx).note_served();
+        let mut sharing = List::<_, { by_backend(MOST.sessions, 0) }>::new();
+        let mut all = core::mem::take(&mut self.host.callers.all);
+        all.retain(|&client, &(to, request, at)| {
+            let response = at.and_then(|at| self.group.responses(client, at).next());
+            let Some(response) = response else { return true };
+            let verdict = Verdict::Applied(response.clone());
+            if !IS_INLINE && to.attempt.number >= Attempt::READS_PATHS {
+                // The list has room for all callers.
+                let _ = sharing.push(Served { to, client, request, verdict });
+            } else {
+                self.host.answer_alone(to, client, request, &verdict, cx);
+            }
+            self.intake(cx).note_served();
+            false
+        });
+        self.host.callers.all = all;
+        for some in sharing.chunks(SHARED).filter(|_| !IS_INLINE) {
+            match some {
+                // A repetition comes alone, and finds the signature of the one before.
+                [it] => self.host.answer_alone(it.to, it.client, it.request, &it.verdict, cx),
+                _ => self.host.conclude_together(some, cx),
             }
         }
     }

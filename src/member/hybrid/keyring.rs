@@ -3,7 +3,7 @@
 use super::upgrade::decree_of_raiser;
 use crate::certificates::{Attestation, Bounds, Name, Rejected, Sign, Verify};
 use crate::codec::{Codec, Count, decode_all};
-use crate::council::member::{CheckedRequest, Decoded, Payload, PayloadBytes, SignedRequest};
+use crate::council::member::{CheckedRequest, Decoded, PayloadBytes, SignedRequest};
 use crate::council::{Request, Work};
 use crate::group::{Decree, OPERATOR, client_of};
 use crate::id::{ClientId, Digest, NodeId, Slot};
@@ -143,25 +143,6 @@ impl<K: Keys> Keyring<K> {
             .map(|it| it.inspect(&mut each).map(|it| (it.name, it.request)))
             .collect::<Option<_>>();
         decoded.filter(|_| is_sound && bytes.is_empty())
-    }
-
-    /// Compares a payload with its digest, and checks the requests in it that are not `known`. Those must also be ones that this member `admits`.
-    #[cfg_attr(not(feature = "alloc"), inline(never))]
-    pub(super) fn check_payload<'a>(
-        &self,
-        config: &Config,
-        (digest, bytes): (Digest, &'a [u8]),
-        known: impl Fn(&Checked<K>) -> bool,
-        admits: &dyn Fn(&Checked<K>) -> bool,
-    ) -> Option<Payload<'a, Decree<Command>>> {
-        let mut is_signed = true;
-        let check = |it: &Checked<K>| {
-            let is_valid = || admits(it) && self.is_genuine(config, it.name, &it.signed);
-            is_signed = is_signed && (known(it) || is_valid());
-        };
-        let decoded = (payload_digest::<K>(bytes) == digest)
-            .then(|| self.decode_all(config, bytes, check))??;
-        Some(Payload { digest, bytes, decoded, is_signed })
     }
 }
 

@@ -1,6 +1,7 @@
 //! A member with Raft and PBFT: a [`Group`], and the member of the council that governs it.
 
 mod admission;
+mod checks;
 mod constitution;
 mod council;
 mod critical;
@@ -16,6 +17,7 @@ mod recall;
 mod recovery;
 mod roll_call;
 mod seen;
+mod states;
 #[cfg(test)]
 #[cfg(not(feature = "alloc"))]
 mod tests;
@@ -298,8 +300,8 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
         self.generations.is_outdated
     }
 
-    fn invite(&mut self, cx: &Context<'_>) -> bool {
-        self.invite_client(cx)
+    fn invite(&mut self, from: Caller, cx: &Context<'_>) -> bool {
+        self.invite_client(from, cx)
     }
 
     fn take_signed(&mut self, from: Caller, bytes: &[u8], cx: &mut Context<'_>) {
@@ -307,6 +309,7 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
     }
 
     fn settle(&mut self, cx: &mut Context<'_>) {
+        self.take_gathered(cx);
         for _ in 0..TURNS {
             self.advance_phase(cx);
             if self.has_log() {
@@ -324,6 +327,7 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
         }
         self.answer_operator(cx);
         self.answer_applied(cx);
+        self.invite_next(cx);
     }
 
     fn recall_commit(&mut self, entry: EntryId, cx: &mut Context<'_>) {
@@ -338,7 +342,9 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
             Phase::Beginning(_) | Phase::Left | Phase::Stopped(_) => return None,
             Phase::Running if self.errands.decree.is_some() => Some(Instant::ORIGIN),
             Phase::Running => {
-                self.council.deadline().into_iter().chain(self.agreement.deadline()).min()
+                let all =
+                    [self.council.deadline(), self.agreement.deadline(), self.host.gathers_until()];
+                all.into_iter().flatten().min()
             }
             Phase::Leaving(_, it) => Some(it.due()),
         };

@@ -1,15 +1,16 @@
 //! Makes a hybrid member from its records, and the records from the member.
 
 use super::constitution::Constitution;
-use super::council::{Surroundings, record_state};
+use super::council::Surroundings;
 use super::critical::Callers;
 use super::ends::End;
 use super::generations::Generations;
 use super::keyring::{Keyring, payload_digest};
 use super::messages::Errands;
 use super::seen::Seen;
+use super::states::{LastState, with_recent};
 use super::{CouncilOf, Hybrid, Phase};
-use crate::bounded::apart;
+use crate::bounded::{List, apart};
 use crate::certificates::{Bounds, Verify};
 use crate::codec::{Codec, Malformed, decode_all};
 use crate::council::member::{Questions, SHORT_WINDOW, Sizes, detector};
@@ -117,7 +118,7 @@ fn replay<K: Keys>(
         let at = Index::decode(&mut bytes)?;
         member.replay_payload(payload_digest::<K>(bytes), at, bytes)?;
     }
-    for mut bytes in log.of(Kind::Executed) {
+    for mut bytes in records.of(Kind::Executed) {
         while !bytes.is_empty() {
             member.replay_executed(Codec::decode(&mut bytes)?);
         }
@@ -133,13 +134,8 @@ fn replay<K: Keys>(
             })?;
         }
     }
-    let states = records
-        .of(Kind::CouncilState)
-        .filter_map(|mut it| Some((Checkpoint::decode(&mut it).ok()?, it)));
-    let newest = states.clone().map(|it| it.0.index).max().unwrap_or_default();
-    let recent = states.filter(|it| newest.above(it.0.index) <= SHORT_WINDOW.into());
-    member
-        .resume(floor.map(|it| (it.proof.stable.checkpoint, &*it.state)).into_iter().chain(recent))
+    let floor = floor.map(|it| (it.proof.stable.checkpoint, &*it.state));
+    with_recent::<K>(records, floor, |states| member.resume(states))
 }
 
 pub(in crate::member) struct Seed<K> {
@@ -206,6 +202,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 witness: core::iter::empty().collect(),
                 callers: Callers::default(),
                 seen: Seen::NONE,
+                gathered: List::new(),
+                last_state: LastState::default(),
             },
             generations: Generations::new(seated_in.unwrap_or(0), &own.config),
             phase: seated_in.map_or(Phase::Outside(Questions::default()), |_| Phase::Beginning(0)),
@@ -271,7 +269,9 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             .for_each(|it| _ = cx.record(Kind::End, encoding!(it.end)));
         self.host.witness.stored().for_each(|it| _ = cx.record(Kind::Witness, encoding!(it)));
         self.council.write_image(None, &mut self.host.with(cx));
-        self.council.states().for_each(|it| record_state(it.0, &it.1, cx));
+        self.host.last_state.forget();
+        let present = self.council.council().state();
+        self.council.states().for_each(|it| self.host.record_state(present, it.0, &it.1, cx));
         log::image(self.group.replica(), cx);
     }
 }

@@ -1,4 +1,5 @@
-//! The last request of each client and its answer, so that a repetition costs no second check and no second signature.
+//! The last request of each client and its answer, so that a repetition costs no second check and no second signature. Only an answer
+//! that has [shared](crate::member::paths) its signature is signed once more.
 //!
 //! A board has no room for them. It saves only the check of a request that waits in its council.
 
@@ -24,23 +25,14 @@ pub(super) struct Seen<P>(Map<ClientId, Last<P>, { by_backend(MOST.sessions, 0) 
 impl<P: Clone + Eq> Seen<P> {
     pub(super) const NONE: Self = Self(Map::new());
 
-    /// Whether this is a client's proof for the request with this name. Calls `check` only if it is another one than the last.
-    pub(super) fn is_genuine(
-        &mut self,
-        client: ClientId,
-        name: Digest,
-        proof: &P,
-        check: impl FnOnce() -> bool,
-    ) -> bool {
+    /// Whether this is the client's last request that was found genuine, with the same proof.
+    pub(super) fn knows(&self, client: ClientId, name: Digest, proof: &P) -> bool {
+        self.0.get(&client).is_some_and(|it| it.request.of == name && it.request.proof == *proof)
+    }
+
+    pub(super) fn note_genuine(&mut self, client: ClientId, name: Digest, proof: &P) {
         let request = Signature { of: name, proof: proof.clone() };
-        if self.0.get(&client).is_some_and(|it| it.request == request) {
-            return true;
-        }
-        let is_genuine = check();
-        if is_genuine {
-            let _ = self.0.insert(client, Last { request, answer: None });
-        }
-        is_genuine
+        let _ = self.0.insert(client, Last { request, answer: None });
     }
 
     /// This member's proof for the answer with this name. Calls `sign` only if it is another one than the client's last.
