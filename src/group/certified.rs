@@ -1,5 +1,6 @@
 //! How a member makes its log the certified one: it installs an opening, and goes back where it was misled.
 
+use super::digests::{LongBlocks, in_block};
 use super::outbox::GroupOutbox;
 use super::{Command, Group, HashFunction, Output, Point};
 use crate::bounded::List;
@@ -16,12 +17,15 @@ use crate::time::{Now, Span};
 pub(super) struct CertifiedLog {
     /// The last point that is known to be certified.
     end: Option<Point>,
-    /// A point that is committed.
+    /// The last end of a block that is committed, as far as the entries up to `seen` show.
     hashed: Option<Point>,
+    seen: Index,
+    blocks: LongBlocks,
 }
 
 impl CertifiedLog {
-    pub(super) const UNKNOWN: Self = Self { end: None, hashed: None };
+    pub(super) const UNKNOWN: Self =
+        Self { end: None, hashed: None, seen: Index::ZERO, blocks: LongBlocks::NONE };
 
     pub(super) const fn end(&self) -> Option<Point> {
         self.end
@@ -37,44 +41,59 @@ impl CertifiedLog {
         self.end = end;
     }
 
-    /// The points of the replica's log, from the nearest known one that is not after this index.
+    /// Forgets all points.
+    pub(super) const fn forget(&mut self) {
+        self.end = None;
+        self.forget_hash();
+    }
+
+    /// Takes over from the charter which epochs have long blocks.
+    pub(super) fn set_blocks(&mut self, blocks: LongBlocks) {
+        if self.blocks != blocks {
+            self.blocks = blocks;
+            self.forget_hash();
+        }
+    }
+
+    /// The nearest known end of a block that is not after this index.
+    fn known_before(&self, index: Index) -> Option<Point> {
+        let known = [self.hashed, self.end].into_iter().flatten();
+        known.filter(|it| it.entry.index <= index).max_by_key(|it| it.entry.index)
+    }
+
+    /// The points of the replica's log at these indexes, which must rise.
     pub(super) fn points<S: StateMachine<Command: Command>, H: HashFunction>(
         &self,
         replica: &Replica<S>,
-        index: Index,
+        indexes: impl Iterator<Item = Index>,
     ) -> impl Iterator<Item = Point> {
-        let log = replica.raft().log();
-        let known = [self.hashed, self.end].into_iter().flatten();
-        let mut next = known.filter(|it| it.entry.index <= index).max_by_key(|it| it.entry.index);
-        let after = next.map_or(log.last().index, |it| it.entry.index);
-        let mut entries = replica.entries(after.next(), log.last().index);
-        core::iter::from_fn(move || {
-            let point = next?;
-            next = entries.next().and_then(|entry| {
-                let term = log.term_at(point.entry.index.next())?;
-                Some(point.then::<H, _>(term, entry))
-            });
-            Some(point)
+        let mut start = None;
+        indexes.map_while(move |index| {
+            let is_in_log = index <= replica.raft().log().last().index;
+            let known = start.or_else(|| self.known_before(index)).filter(|_| is_in_log)?;
+            start = self.blocks.last_end::<S, H>(replica, known, index);
+            in_block::<S, H>(replica, start?, index)
         })
     }
 
-    fn point_at<S: StateMachine<Command: Command>, H: HashFunction>(
+    pub(super) fn point_at<S: StateMachine<Command: Command>, H: HashFunction>(
         &self,
         replica: &Replica<S>,
         index: Index,
     ) -> Option<Point> {
-        let is_in_log = index <= replica.raft().log().last().index;
-        let points = self.points::<S, H>(replica, index);
-        points.take_while(|_| is_in_log).find(|it| it.entry.index == index)
+        self.points::<S, H>(replica, core::iter::once(index)).next()
     }
 
-    /// Computes the digest of what is committed and durable, so that the end of an epoch costs the same however long the epoch was.
+    /// Hashes the blocks that are committed and durable, so that the end of an epoch costs the same however long the epoch was.
     pub(super) fn hash<S: StateMachine<Command: Command>, H: HashFunction>(
         &mut self,
         replica: &Replica<S>,
     ) {
-        let raft = replica.raft();
-        self.hashed = self.point_at::<S, H>(replica, raft.commit().min(raft.durable()));
+        let last = replica.raft().commit().min(replica.raft().durable());
+        if core::mem::replace(&mut self.seen, last) != last || self.hashed.is_none() {
+            let known = self.known_before(last);
+            self.hashed = known.and_then(|it| self.blocks.last_end::<S, H>(replica, it, last));
+        }
     }
 
     /// Forgets the digest of what was only committed, because these entries may be replaced.

@@ -18,6 +18,7 @@ pub(super) use requests::NAMED;
 pub use requests::{Answer, BATCHED, Decree, Notes, Report};
 
 use super::clients::Clients;
+use super::digests::LongBlocks;
 use super::opening::{
     COMMANDS, Checkpoint, Critical, OPERATOR, Opening, decode_list, encode_list, is_client,
     member_listing_as, member_of,
@@ -65,6 +66,7 @@ pub struct Charter<C, H> {
     pub(crate) replaces_in_place: bool,
     newcomers: List<Newcomer, PENDING>,
     unlisted: Unlisted,
+    long_blocks: LongBlocks,
     opening: Opening<C>,
     /// The newest certified state, and the one before it.
     checkpoints: [Checkpoint; 2],
@@ -123,6 +125,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
             replaces_in_place: false,
             newcomers: List::new(),
             unlisted: Unlisted::NONE,
+            long_blocks: LongBlocks::NONE,
             opening: Opening::first(),
             checkpoints: [Checkpoint::FIRST; 2],
             queue: List::new(),
@@ -204,6 +207,10 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
 
     pub(super) const fn appointment(&self) -> Option<Appointment> {
         self.appointment
+    }
+
+    pub(super) const fn long_blocks(&self) -> LongBlocks {
+        self.long_blocks
     }
 
     pub(super) const fn pause(&self) -> Pause {
@@ -487,8 +494,10 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             (self.pause, self.appointment).encode(sink)?;
             self.reported().iter().try_for_each(|it| self.notes.get(&it).copied().encode(sink))?;
         }
-        let has_newcomers = !self.newcomers.is_empty() || self.unlisted != Unlisted::NONE;
-        let has_version = self.version > 1 || has_newcomers;
+        let has_part_8 = !self.newcomers.is_empty()
+            || self.unlisted != Unlisted::NONE
+            || self.long_blocks != LongBlocks::NONE;
+        let has_version = self.version > 1 || has_part_8;
         if self.last_number > 0 || !self.followers.is_empty() || has_version {
             self.last_number.encode(sink)?;
             encode_list(&self.followers, sink)?;
@@ -496,9 +505,10 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         if has_version {
             self.version.encode(sink)?;
         }
-        if has_newcomers {
+        if has_part_8 {
             encode_list(&self.newcomers, sink)?;
             self.unlisted.encode(sink)?;
+            self.long_blocks.encode(sink)?;
         }
         self.rules.encode_at_end(sink)
     }
@@ -541,18 +551,21 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
             if has_numbers { (u64::decode(bytes)?, decode_list(bytes)?) } else { (0, List::new()) };
         let has_version = bytes.len() > 1;
         let version = if has_version { u32::decode(bytes)? } else { 1 };
-        let has_newcomers = bytes.len() > 1;
-        let newcomers = if has_newcomers { decode_list(bytes)? } else { List::new() };
-        let unlisted = if has_newcomers { Unlisted::decode(bytes)? } else { Unlisted::NONE };
+        let has_part_8 = bytes.len() > 1;
+        let newcomers = if has_part_8 { decode_list(bytes)? } else { List::new() };
+        let unlisted = if has_part_8 { Unlisted::decode(bytes)? } else { Unlisted::NONE };
+        let long_blocks = if has_part_8 { LongBlocks::decode(bytes)? } else { LongBlocks::NONE };
+        let is_part_8_empty =
+            newcomers.is_empty() && unlisted == Unlisted::NONE && long_blocks == LongBlocks::NONE;
         let rules = RulesNumber::decode_at_end(bytes)?;
         if is_numbered != (rules > RulesNumber::FIRST)
             || has_clients != (rules >= RulesNumber::THIRD)
             || has_seats != (rules >= RulesNumber::FOURTH)
             || has_pause != (rules >= RulesNumber::SEVENTH)
             || has_numbers != (last_number > 0 || !followers.is_empty() || has_version)
-            || has_version != (version > 1 || has_newcomers)
-            || has_newcomers == (newcomers.is_empty() && unlisted == Unlisted::NONE)
-            || (has_newcomers && rules < RulesNumber::EIGHTH)
+            || has_version != (version > 1 || has_part_8)
+            || has_part_8 == is_part_8_empty
+            || (has_part_8 && rules < RulesNumber::EIGHTH)
             || version == 0
             || due > queue.len()
         {
@@ -564,6 +577,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
         (self.former, self.seats) = (former, seats);
         self.newcomers = newcomers;
         self.unlisted = unlisted;
+        self.long_blocks = long_blocks;
         (self.notes, self.pause, self.appointment) = (notes, pause, appointment);
         (self.opening, self.checkpoints) = (opening, checkpoints);
         (self.queue, self.due, self.followers, self.last_number) =

@@ -1,6 +1,5 @@
 //! Snapshots of the state at openings. Once members have certified one, the log begins there.
 
-use super::certified::CertifiedLog;
 use super::outbox::GroupOutbox;
 use super::point::digest_of;
 use super::room::Fill;
@@ -203,7 +202,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.snapshots.release();
         if taken.state != newest.state {
             out.event(Event::StatesDiffer { at: newest.at.entry.index });
-            self.certified = CertifiedLog::UNKNOWN;
+            self.certified.forget();
             self.fetch_state(now, out);
             return Ok(());
         }

@@ -182,15 +182,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let durable = raft.durable();
         let (first, has_gaps) =
             self.reported_from(raft.commit().min(durable).max(end.entry.index), durable);
-        let is_shown =
-            |it: Index| it >= first && (!has_gaps || it == durable || self.ends_proposal(it));
-        let mut points = List::new();
-        let known = self.certified.points::<S, H>(&self.replica, first);
-        for point in known.take_while(|it| it.entry.index <= durable) {
-            if is_shown(point.entry.index) {
-                let _ = points.push(point);
-            }
-        }
+        let is_shown = |it: &Index| !has_gaps || *it == durable || self.ends_proposal(*it);
+        let shown = (first.number()..=durable.number()).map(Index::new).filter(is_shown);
+        let points = List::first_of(self.certified.points::<S, H>(&self.replica, shown));
         let taken =
             self.snapshots.stored().filter(|it| self.opening().is_checkpoint && it.is_at(&end));
         Report {

@@ -85,6 +85,7 @@ mod clients;
 mod decided;
 mod decree;
 pub mod degraded;
+mod digests;
 mod epoch;
 mod fetch;
 mod forged;

@@ -97,6 +97,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let had_reported = self.decided.has_reported();
         let news = self.decided.learn(charter, self.me());
         self.older.learn_rules();
+        self.certified.set_blocks(charter.long_blocks());
         if news.has_opening {
             self.epoch.end();
             self.leaders.forgive();

@@ -43,6 +43,20 @@ impl<'a> NewEntries<'a> {
         Self { range, received: range.map(|_| bytes), made: List::new() }
     }
 
+    /// Forgets the received bytes unless the log has the entries in them. A hybrid member may ignore a liar's message, and append an
+    /// opening or its own entries at the same indexes in the same step.
+    pub(super) fn keep_if_taken<S: State>(
+        &mut self,
+        replica: &Replica<Encoded<S>>,
+        received: &[log::Entry],
+    ) {
+        let is_taken =
+            |(first, last): Range| !IS_INLINE && replica.entries(first, last).eq(received);
+        if !self.range.is_some_and(is_taken) {
+            *self = Self::default();
+        }
+    }
+
     fn bytes_of(&self, range: Option<Range>) -> Option<&[u8]> {
         let is_known = !IS_INLINE && range.is_some() && range == self.range;
         is_known.then(|| self.received.unwrap_or(&self.made))

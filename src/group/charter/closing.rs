@@ -152,6 +152,9 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         self.queue.drop_front(commands.len());
         self.count_backlog();
         let epoch = self.opening.epoch.saturating_add(1);
+        if self.rules >= RulesNumber::EIGHTH {
+            self.long_blocks.begin(epoch);
+        }
         // From rules 8 on, only a liar calls its time doubtful.
         let has_doubts = self.rules < RulesNumber::EIGHTH;
         let bounds = [Stamp::ZERO, Stamp::MAX].map(|it| self.time(has_doubts.then_some(it)));

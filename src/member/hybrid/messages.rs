@@ -110,12 +110,17 @@ pub(super) fn step_group<S: State, K: Keys>(
     group: &mut Group<Encoded<S>, HashOf<K>>,
     (nodes, errands): (&Constitution<K>, &mut Errands),
     input: Input<'_, Command, HashOf<K>>,
+    new: &mut NewEntries<'_>,
     cx: &mut Context<'_>,
 ) -> Result<(), Refused> {
-    let new = &mut NewEntries::default();
     let mut outputs = cx.buffers.of_group.take();
+    let received = match input {
+        Input::Replica(replica::Input::Message { entries, .. }) => entries,
+        _ => &[],
+    };
     let result = group.step(cx.now, input, &mut Collect(&mut outputs, |it| cx.event(it)));
     cx.has_halted |= outputs.is_full();
+    new.keep_if_taken(group.replica(), received);
     apart(|| {
         for &output in outputs.iter() {
             match output {
@@ -243,7 +248,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                     return Ok(());
                 }
                 let input = replica::Input::Message { from, header, entries: &entries, chunk };
-                let _ = self.step(Input::Replica(input), cx);
+                let new = &mut NewEntries::received(&header, bytes);
+                let _ = self.step_with(Input::Replica(input), new, cx);
                 cx.buffers.entries.keep(&mut entries);
             }
             Topic::Proposals => proposals::hear(self, from, bytes, cx)?,

@@ -26,6 +26,7 @@ mod upgrade;
 
 use super::buffers::Encoding;
 use super::encoded::{Command, Encoded};
+use super::entries::NewEntries;
 use super::frames::{Fragment, Fragments};
 use super::journal::Written;
 use super::mode::{Context, Drive, ForMerging, Own, Run, capacities};
@@ -139,10 +140,25 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         input: group::Input<'_, Command, HashOf<K>>,
         cx: &mut Context<'_>,
     ) -> Result<(), Refused> {
+        self.step_with(input, &mut NewEntries::default(), cx)
+    }
+
+    fn step_with(
+        &mut self,
+        input: group::Input<'_, Command, HashOf<K>>,
+        new: &mut NewEntries<'_>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Refused> {
         if !self.has_log() {
             return Err(Refused::NotLeader { leader: None });
         }
-        step_group(&mut self.group, (self.council.council().state(), &mut self.errands), input, cx)
+        step_group(
+            &mut self.group,
+            (self.council.council().state(), &mut self.errands),
+            input,
+            new,
+            cx,
+        )
     }
 
     /// Tells the group what the council has decided, and gives it the time.
@@ -157,6 +173,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 &mut self.group,
                 (state, &mut self.errands),
                 group::Input::Charter(state.charter()),
+                &mut NewEntries::default(),
                 cx,
             );
         }
