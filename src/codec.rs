@@ -342,6 +342,7 @@ impl Sink for Count {
 }
 
 impl<const N: usize> Sink for crate::bounded::List<u8, N> {
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
         self.extend(bytes).map_err(|_| NoRoom)
     }

@@ -389,6 +389,7 @@ mod alloc_backend {
 
     impl<T: Clone, const N: usize> Items<T, N> {
         #[allow(clippy::unnecessary_wraps, reason = "the heapless backend's call can fail")]
+        #[inline(always)]
         pub(super) fn extend_from_slice(&mut self, items: &[T]) -> Result<(), super::Overflow> {
             self.0.extend_from_slice(items);
             Ok(())

@@ -97,6 +97,7 @@ impl<M: Mode> Member<M> {
         if cx.journal.is_closing() {
             return await_last_sync(mode, status, input, cx);
         }
+        let held = cx.waiting.held_count();
         match (input, *status) {
             (_, Status::Left | Status::Stopped(_)) => return Err(Refused::Stopped),
             (Input::Synced(receipt), _) => {
@@ -134,7 +135,10 @@ impl<M: Mode> Member<M> {
             if cx.is_due(disk_deadline(mode, cx.journal, cx.own)) {
                 step_down(mode, cx);
             }
-            if founding.has_begun() {
+            // A request that only waits for its submission changes nothing in the mode.
+            let only_waits =
+                matches!(input, Input::Request { .. }) && cx.waiting.held_count() > held;
+            if founding.has_begun() && !only_waits {
                 mode.settle(cx);
             }
             proposals.send(mode, cx);
