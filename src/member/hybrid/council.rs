@@ -76,18 +76,6 @@ impl<K: Keys> Surroundings<K> {
     ) -> CouncilHost<'a, 'b, K> {
         CouncilHost { own: self, cx }
     }
-
-    /// Writes a state of the council whose present state is `present`.
-    pub(super) fn record_state(
-        &mut self,
-        present: &Constitution<K>,
-        checkpoint: Checkpoint,
-        state: &[u8],
-        cx: &mut Context<'_>,
-    ) {
-        let generation = present.has_rules_8().then_some(self.ring.generation());
-        self.last_state.record(checkpoint, state, generation, cx);
-    }
 }
 
 pub(super) struct CouncilHost<'a, 'b, K: Keys> {
@@ -167,7 +155,7 @@ impl<K: Keys> Host<Constitution<K>, K::Proof, SignedDecree<K::Proof>> for Counci
 
     fn store(&mut self, council: &Council<Constitution<K>>, checkpoint: Checkpoint, state: &[u8]) {
         self.cx.journal.written.checkpoint = Some((self.own.ring.generation(), checkpoint));
-        self.own.record_state(council.state(), checkpoint, state, self.cx);
+        self.own.last_state.record(checkpoint, state, council.state().has_rules_8(), self.cx);
     }
 
     /// A program with rules 7 reads only the names after the last image of the council.

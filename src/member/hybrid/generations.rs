@@ -248,6 +248,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             self.record_seat(cx);
         }
         cx.record(Kind::End, encoding!(end));
+        self.host.last_state.forget();
         let legacy = self.council.legacy();
         apart(|| self.council = seed.assemble(cx.own));
         self.council.give_shares();

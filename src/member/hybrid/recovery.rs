@@ -270,8 +270,10 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         self.host.witness.stored().for_each(|it| _ = cx.record(Kind::Witness, encoding!(it)));
         self.council.write_image(None, &mut self.host.with(cx));
         self.host.last_state.forget();
-        let present = self.council.council().state();
-        self.council.states().for_each(|it| self.host.record_state(present, it.0, &it.1, cx));
+        let has_rules_8 = self.constitution().has_rules_8();
+        self.council
+            .states()
+            .for_each(|it| self.host.last_state.record(it.0, &it.1, has_rules_8, cx));
         log::image(self.group.replica(), cx);
     }
 }

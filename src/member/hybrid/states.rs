@@ -32,28 +32,24 @@ pub(super) struct LastState(List<Last, { !IS_INLINE as usize }>);
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 struct Last {
     state: State,
-    /// A restart reads no record of an earlier council.
-    generation: u32,
     chained: u8,
 }
 
 impl LastState {
-    /// Call this when an image begins, because the other file will be erased.
+    /// Call this when an image or a council begins, because a restart reads no earlier record.
     pub(super) fn forget(&mut self) {
         self.0.clear();
     }
 
-    /// Writes a state. `generation` is that of its council, if the rules allow differences.
+    /// Writes a state. The next record may be a difference if the council `has_rules_8`.
     pub(super) fn record(
         &mut self,
         checkpoint: Checkpoint,
         state: &[u8],
-        generation: Option<u32>,
+        has_rules_8: bool,
         cx: &mut Context<'_>,
     ) {
-        let generation = generation.filter(|_| !IS_INLINE);
-        let is_base = |it: &Last| Some(it.generation) == generation && it.chained < CHAINED;
-        let base = self.0.pop().filter(is_base);
+        let base = self.0.pop().filter(|it| !IS_INLINE && it.chained < CHAINED);
         match &base {
             Some(base) => cx.record(
                 Kind::CouncilState,
@@ -61,11 +57,12 @@ impl LastState {
             ),
             None => cx.record_with(Kind::CouncilState, encoding!(checkpoint), state),
         };
-        if let Some(generation) = generation
+        if has_rules_8
+            && !IS_INLINE
             && let Some(state) = List::copy_of(state)
         {
             let chained = base.map_or(0, |it| it.chained.saturating_add(1));
-            let _ = self.0.push(Last { state, generation, chained });
+            let _ = self.0.push(Last { state, chained });
         }
     }
 }

@@ -54,6 +54,8 @@ impl Keys for TestKeys {
     type Proof = [u64; 8];
     type Hasher = Vec<u8>;
 
+    const VERIFIES_TOGETHER: bool = true;
+
     fn update(hasher: &mut Vec<u8>, bytes: &[u8]) {
         hasher.extend_from_slice(bytes);
     }

@@ -66,7 +66,7 @@ fn flood(group: &mut Group, request: &Request<Command>) -> Tally {
     tally
 }
 
-/// An opening has the bytes of one frame, so each of these commands takes an epoch.
+/// Each of these commands nearly fills a frame.
 #[test]
 fn a_hundred_long_critical_commands_are_answered_or_refused() {
     for round_trip in [80, 300] {

@@ -1,5 +1,6 @@
 //! Whole members over bytes.
 
+mod batches;
 mod chain;
 mod changes;
 mod clients;

@@ -332,6 +332,10 @@ impl World {
         }
     }
 
+    pub fn assert_all_are_done(&self) {
+        assert_eq!(self.outcomes.iter().find(|it| *it.1 != Ended::Done), None);
+    }
+
     /// After a pause, each member has each answered order once, and no refused one.
     pub fn assert_nothing_is_lost(&mut self) {
         self.pass(4 * SECOND);
