@@ -49,8 +49,8 @@ impl CertifiedLog {
 
     /// Takes over from the charter which epochs have long blocks.
     pub(super) fn set_blocks(&mut self, blocks: LongBlocks) {
-        if self.blocks != blocks {
-            self.blocks = blocks;
+        let is_new = core::mem::replace(&mut self.blocks, blocks) != blocks;
+        if is_new && self.hashed.is_some_and(|it| blocks.reach(it.entry.term)) {
             self.forget_hash();
         }
     }

@@ -35,8 +35,9 @@ impl LongBlocks {
         }
     }
 
-    fn are_in(self, term: Term) -> bool {
-        (1..=term.epoch()).contains(&self.since) && !term.is_certified()
+    /// Whether the log up to an entry of this term may have long blocks.
+    pub(super) fn reach(self, term: Term) -> bool {
+        (1..=term.epoch()).contains(&self.since)
     }
 
     /// The last entry of the block that begins with `first`, if the entries up to `last` show that the block ends there.
@@ -47,7 +48,7 @@ impl LongBlocks {
         last: Index,
     ) -> Option<Index> {
         let run = replica.raft().log().run_at(first).filter(|_| first <= last)?;
-        if !self.are_in(run.term) {
+        if !self.reach(run.term) || run.term.is_certified() {
             return Some(first);
         }
         let mut bytes = 0_usize;

@@ -67,6 +67,7 @@ impl Node {
 /// let config = Config::new(GroupId::new(0x8f3a_11c2), founders).with_election_timeout(Span::secs(1));
 /// ```
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[allow(clippy::struct_excessive_bools, reason = "the settings are independent")]
 pub struct Config {
     pub(super) group: GroupId,
     /// In the order of their ids, which is that of their slots.
@@ -80,6 +81,9 @@ pub struct Config {
     pub(super) founds_explicitly: bool,
     pub(super) clock_drift: Option<u32>,
     pub(super) reports_applied: bool,
+    /// Whether every state counts as large. Only the sandbox sets this.
+    #[cfg(feature = "alloc")]
+    pub(super) is_scaled_down: bool,
     has_long_commands: bool,
     limits: Limits,
     upgrades: Policy,
@@ -104,6 +108,8 @@ impl Config {
             founds_explicitly: false,
             clock_drift: None,
             reports_applied: false,
+            #[cfg(feature = "alloc")]
+            is_scaled_down: false,
             has_long_commands: false,
             limits: MOST,
             upgrades: Policy::Raise,
@@ -234,11 +240,13 @@ impl Config {
 
     /// The most bytes of a command's encoding: 320 fewer than a frame has, and at most [`COMMAND`] unless the group is [for streams](Self::for_streams). A critical one has at most 8 KiB.
     #[must_use]
+    #[inline]
     pub fn longest_command(&self) -> usize {
         let most = if self.has_long_commands { LONG_COMMAND } else { COMMAND };
         (self.limits().batch_bytes as usize).saturating_sub(AROUND_COMMAND).min(most)
     }
 
+    #[cfg_attr(feature = "alloc", inline)]
     pub(super) fn limits(&self) -> Limits {
         let room = self.frame.saturating_sub(AROUND_ENTRIES);
         let batch_bytes = self.limits.batch_bytes.min(room.try_into().unwrap_or(u32::MAX));

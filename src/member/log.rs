@@ -5,7 +5,7 @@ use super::encoded::{Command, Encoded};
 use super::mode::{Context, Own};
 use super::records::{Kind, Records};
 use super::{ConfigError, State};
-use crate::bounded::List;
+use crate::bounded::{Blocks, List};
 use crate::codec::{Codec, Malformed, NoRoom};
 use crate::hlc;
 use crate::id::{Index, Members, Slot};
@@ -79,8 +79,25 @@ pub(super) fn recover<S: State>(
 
 /// Writes the snapshots and the log.
 pub(super) fn image<S: State>(replica: &Replica<Encoded<S>>, cx: &mut Context<'_>) {
+    #[cfg(feature = "alloc")]
+    if let Some(snapshot) = cx.journal.drafted() {
+        let writes = replica.image().filter_map(|it| from(snapshot.boundary.index, it));
+        return writes.for_each(|it| persist(replica, it, cx));
+    }
     replica.stored_bytes().into_iter().chain(replica.pending_bytes()).for_each(|it| store(it, cx));
     replica.image().for_each(|it| persist(replica, it, cx));
+}
+
+/// The part of a write from the last entry of a snapshot on. That entry stays, because a restart drops the later ones if it contradicts the snapshot.
+#[cfg(feature = "alloc")]
+fn from(boundary: Index, write: Write) -> Option<Write> {
+    match write {
+        _ if write.entries().is_some_and(|(_, last)| last < boundary) => None,
+        Write::Append { term, first, last } => {
+            Some(Write::Append { term, first: first.max(boundary), last })
+        }
+        other => Some(other),
+    }
 }
 
 /// Performs an output of the replica, unless it is a message to send.
@@ -98,6 +115,12 @@ pub(super) fn perform<S: State>(
         Output::Persist { receipt, write } => {
             cx.journal.written.log = Some(receipt);
             persist(replica, write, cx);
+        }
+        #[cfg(feature = "alloc")]
+        Output::Store { snapshot }
+            if !replica.is_small(snapshot.size.into()) && !replica.raft().has_liars() =>
+        {
+            cx.begin_draft(snapshot);
         }
         Output::Store { snapshot } => {
             cx.journal.written.snapshot = Some(snapshot);
@@ -138,8 +161,10 @@ pub(super) fn decode_entries(bytes: &[u8]) -> Result<Entries, Malformed> {
 }
 
 fn read_entries(mut bytes: &[u8], entries: &mut Entries) -> Result<(), Malformed> {
+    let mut blocks = Blocks::default();
     while !bytes.is_empty() {
-        entries.push(Entry::decode(&mut bytes)?).map_err(|_| Malformed)?;
+        let entry = Entry::decode_with(&mut bytes, |it| Command::decode_in(it, &mut blocks))?;
+        entries.push(entry).map_err(|_| Malformed)?;
     }
     Ok(())
 }
@@ -155,12 +180,14 @@ pub(super) fn encode_body<S: State>(
 }
 
 /// Reads the entries in that, and returns its chunk.
+#[cfg_attr(feature = "alloc", inline)]
 pub(super) fn decode_body<'a>(
     header: &Header,
     bytes: &'a [u8],
     entries: &mut Entries,
 ) -> Result<&'a [u8], Malformed> {
     match header.message {
+        _ if bytes.is_empty() => Ok(bytes),
         Message::Chunk { .. } => Ok(bytes),
         _ => read_entries(bytes, entries).map(|()| &[][..]),
     }

@@ -6,6 +6,7 @@ use super::founding::{self, Founding};
 use super::frames::{Fragment, Head};
 use super::journal::Journal;
 use super::mode::{Context, Own, Run};
+use super::proposals::Proposals;
 use super::serve::serve;
 use super::{Input, Member, Mode, Output, Status, Stop, effects};
 use crate::codec::{Codec, Malformed};
@@ -44,6 +45,10 @@ impl<M: Mode> Machine for Member<M> {
             Status::Waiting if self.journal.is_closing() => None,
             Status::Waiting if !self.founding.has_begun() => self.founding.deadline(),
             Status::Waiting | Status::Running => {
+                #[cfg(feature = "alloc")]
+                if self.background.is_due() {
+                    return Some(self.now);
+                }
                 let gives_up_at = disk_deadline(&self.mode, &self.journal, &self.own);
                 self.mode
                     .deadline()
@@ -132,22 +137,11 @@ impl<M: Mode> Member<M> {
         self.now = cx.now.mono;
         founding.settle(cx);
         if cx.journal.is_open() && mode.why_unusable().is_none() {
-            if cx.is_due(disk_deadline(mode, cx.journal, cx.own)) {
-                step_down(mode, cx);
-            }
-            // A request that only waits for its submission changes nothing in the mode.
             let only_waits =
                 matches!(input, Input::Request { .. }) && cx.waiting.held_count() > held;
-            if founding.has_begun() && !only_waits {
-                mode.settle(cx);
-            }
-            proposals.send(mode, cx);
-            if cx.submit(mode) && founding.has_begun() {
-                mode.settle(cx);
-            }
+            settle(mode, founding, proposals, only_waits, cx);
             #[cfg(feature = "alloc")]
-            cx.tell_commits(mode);
-            cx.watch_wall_clock(mode);
+            self.background.follow(mode, cx);
         }
         // The replica's log may be ahead of such a state, and what the step has concluded from both is wrong. So it ends like a crash.
         let unusable = mode.why_unusable().or(cx.waiting.trials.why_unusable());
@@ -166,17 +160,54 @@ impl<M: Mode> Member<M> {
             return Ok(());
         }
         cx.follow_rules(mode.replica().state().rules_number());
-        cx.finish(|cx| {
-            founding.image(cx);
-            mode.image(cx);
-        });
-        report_status(mode, founding, status, unusable, cx);
+        #[cfg(feature = "alloc")]
+        if cx.prepare_image(mode.replica()) {
+            cx.end_draft(|cx| write_image(mode, founding, cx));
+        }
+        cx.finish(|cx| write_image(mode, founding, cx));
+        if !matches!(*status, Status::Running) || cx.has_halted || !runs(mode, founding) {
+            report_status(mode, founding, status, unusable, cx);
+        }
         Ok(())
     }
 }
 
-/// Tells the host if the step has changed the status.
+fn write_image(mode: &mut impl Mode, founding: &Founding, cx: &mut Context<'_>) {
+    founding.image(cx);
+    mode.image(cx);
+}
+
+/// Does what is due or has become possible. A request that `only_waits` for its submission has changed nothing in the mode.
+#[inline(always)]
+fn settle(
+    mode: &mut impl Mode,
+    founding: &Founding,
+    proposals: &mut Proposals,
+    only_waits: bool,
+    cx: &mut Context<'_>,
+) {
+    if cx.is_due(disk_deadline(mode, cx.journal, cx.own)) {
+        step_down(mode, cx);
+    }
+    if founding.has_begun() && !only_waits {
+        mode.settle(cx);
+    }
+    proposals.send(mode, cx);
+    if cx.submit(mode) && founding.has_begun() {
+        mode.settle(cx);
+    }
+    #[cfg(feature = "alloc")]
+    cx.tell_commits(mode);
+    cx.watch_wall_clock(mode);
+}
+
 #[inline]
+fn runs(mode: &impl Mode, founding: &Founding) -> bool {
+    founding.has_begun() && matches!(mode.status(), Status::Running) && !mode.is_outdated()
+}
+
+/// Tells the host if the step has changed the status.
+#[inline(never)]
 fn report_status(
     mode: &impl Mode,
     founding: &mut Founding,
