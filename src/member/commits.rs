@@ -2,14 +2,13 @@
 //!
 //! The next entries carry it. So a leader waits a moment for those, which saves a third of the frames when commands come one after another.
 //! It does not wait while a follower has proposals, because that follower learns their outcomes from the commit index.
-//! Nor does it wait with the first commit of its term: hybrid followers stay in an epoch until they know that one, and the leader may leave.
-//! A board never waits.
+//! A board never waits. Nor does a hybrid leader: it may leave its epoch meanwhile, and its followers stay until they know the first commit.
 
 use super::Mode;
 use super::mode::Context;
 use crate::id::Index;
 use crate::replica::Input;
-use crate::time::{Instant, Span};
+use crate::time::Instant;
 
 /// A leader waits for one part in so many of the election timeout.
 const PATIENCE: u64 = 128;
@@ -40,21 +39,20 @@ impl Context<'_> {
     /// Call this after the submission of a step.
     #[inline]
     pub(super) fn tell_commits(&mut self, mode: &mut impl Mode) {
+        if mode.replica().state().has_liars {
+            return;
+        }
         let raft = mode.replica().raft();
         let commit = raft.commit();
         let commits = &mut self.waiting.commits;
         if !raft.leads() || commit < raft.log().last().index {
             commits.due = None;
         } else if commit != commits.last {
-            let is_first = raft.log().run_at(commit).is_some_and(|it| it.first == commit);
-            let wait =
-                if is_first { Span::ZERO } else { self.own.config.timeout.divided(PATIENCE) };
             commits.last = commit;
-            commits.due = Some(self.now.mono.after(wait));
+            commits.due = Some(self.now.mono.after(self.own.config.timeout.divided(PATIENCE)));
             let is_awaited = commit < commits.awaited;
             mode.replica_mut().defer_commits(!is_awaited);
-        }
-        if commits.due.take_if(|at| *at <= self.now.mono).is_some() {
+        } else if commits.due.take_if(|at| *at <= self.now.mono).is_some() {
             mode.replica_mut().defer_commits(false);
             // Only a member that does not run refuses a tick.
             let _ = mode.feed(Input::Tick, self);

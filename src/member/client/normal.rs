@@ -232,7 +232,6 @@ impl<R: Codec> Normal<R> {
                 | Reply::End
                 | Reply::Foreign
                 | Reply::Crowded
-                | Reply::Room
                 | Reply::Shared,
                 _,
             )
