@@ -143,6 +143,17 @@ impl<T, const N: usize> List<T, N> {
         }
     }
 
+    /// Makes room for so many more elements.
+    #[inline]
+    #[cfg_attr(
+        not(feature = "alloc"),
+        expect(clippy::unused_self, unused_variables, reason = "inline room is there")
+    )]
+    pub(crate) fn reserve(&mut self, more: usize) {
+        #[cfg(feature = "alloc")]
+        self.items.0.reserve(more.min(N));
+    }
+
     /// Frees the room that no element takes.
     #[cfg_attr(not(feature = "alloc"), expect(clippy::unused_self, reason = "inline room stays"))]
     pub(crate) fn shrink(&mut self) {
@@ -381,6 +392,7 @@ mod alloc_backend {
 
     impl<T: Clone, const N: usize> Items<T, N> {
         #[allow(clippy::unnecessary_wraps, reason = "the heapless backend's call can fail")]
+        #[inline(always)]
         pub(super) fn extend_from_slice(&mut self, items: &[T]) -> Result<(), super::Overflow> {
             self.0.extend_from_slice(items);
             Ok(())

@@ -2,7 +2,7 @@
 //!
 //! The next entries carry it. So a leader waits a moment for those, which saves a third of the frames when commands come one after another.
 //! It does not wait while a follower has proposals, because that follower learns their outcomes from the commit index.
-//! A board never waits.
+//! A board never waits. Nor does a hybrid leader: it may leave its epoch meanwhile, and its followers stay until they know the first commit.
 
 use super::Mode;
 use super::mode::Context;
@@ -39,6 +39,9 @@ impl Context<'_> {
     /// Call this after the submission of a step.
     #[inline]
     pub(super) fn tell_commits(&mut self, mode: &mut impl Mode) {
+        if mode.replica().state().has_liars {
+            return;
+        }
         let raft = mode.replica().raft();
         let commit = raft.commit();
         let commits = &mut self.waiting.commits;

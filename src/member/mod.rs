@@ -105,6 +105,7 @@ mod keys;
 mod log;
 mod merging;
 mod mode;
+mod paths;
 mod proposals;
 mod queries;
 mod raft;

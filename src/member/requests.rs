@@ -40,13 +40,15 @@ pub(super) const WITH_ROOM: &[u8] = &[3];
 pub(super) struct Attempt {
     /// A random number of the client's start.
     pub(super) client: u64,
-    /// It rises, from 1.
+    /// It rises, from 1 or from [`Attempt::READS_PATHS`].
     pub(super) number: u64,
 }
 
 impl Attempt {
     /// That of a request which a member makes.
     pub(super) const NONE: Self = Self { client: 0, number: 0 };
+    /// The numbers of a signing client begin here if it reads [paths](super::paths). A program with rules 7 only sends them back.
+    pub(super) const READS_PATHS: u64 = 1 << 63;
 }
 
 #[derive(Clone, Copy)]
@@ -98,6 +100,8 @@ pub(super) enum Reply {
     End,
     /// Many other commands wait. This refuses a question. A command is kept, and gets its answer later. A program with rules 7 ignores it.
     Crowded,
+    /// A proof follows, then a [path](super::paths) to the root that it signs, and then the verdict.
+    Shared,
 }
 
 /// Asks for the first end of a council after a generation, of those since the client's newest contact has been a member.
@@ -201,6 +205,7 @@ impl_codec!(enum Reply {
     10 => Signed,
     11 => End,
     12 => Crowded,
+    14 => Shared,
 });
 
 /// What all signatures of a group are bound to.

@@ -105,6 +105,7 @@ impl<M: Mode> Member<M> {
         if cx.journal.is_closing() {
             return await_last_sync(mode, status, input, cx);
         }
+        let held = cx.waiting.held_count();
         match (input, *status) {
             (_, Status::Left | Status::Stopped(_)) => return Err(Refused::Stopped),
             (Input::Synced(receipt), _) => {
@@ -141,7 +142,9 @@ impl<M: Mode> Member<M> {
         self.now = cx.now.mono;
         founding.settle(cx);
         if cx.journal.is_open() && mode.why_unusable().is_none() {
-            settle(mode, founding, proposals, cx);
+            let only_waits =
+                matches!(input, Input::Request { .. }) && cx.waiting.held_count() > held;
+            settle(mode, founding, proposals, only_waits, cx);
             #[cfg(feature = "alloc")]
             self.background.follow(mode, cx);
         }
@@ -181,18 +184,19 @@ fn write_image(mode: &mut impl Mode, founding: &Founding, cx: &mut Context<'_>) 
     mode.image(cx);
 }
 
-/// Does what is due or has become possible.
+/// Does what is due or has become possible. A request that `only_waits` for its submission has changed nothing in the mode.
 #[inline(always)]
 fn settle(
     mode: &mut impl Mode,
     founding: &Founding,
     proposals: &mut Proposals,
+    only_waits: bool,
     cx: &mut Context<'_>,
 ) {
     if cx.is_due(disk_deadline(mode, cx.journal, cx.own)) {
         step_down(mode, cx);
     }
-    if founding.has_begun() {
+    if founding.has_begun() && !only_waits {
         mode.settle(cx);
     }
     proposals.send(mode, cx);

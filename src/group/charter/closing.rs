@@ -139,9 +139,11 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         let (base, time) = (self.select_base(), self.time(None));
         let holders = self.holders_of(&base);
         let (mut commands, mut bytes, due) = (List::new(), 0_usize, self.known_to_all());
+        let is_wide = self.rules >= RulesNumber::EIGHTH;
+        let most_bytes = if is_wide { self.opening_bytes } else { self.most_bytes };
         for first in self.queue.iter().take(due) {
             bytes = bytes.saturating_add(Count::of(&first.command));
-            let fits = commands.is_empty() || bytes <= self.most_bytes as usize;
+            let fits = commands.is_empty() || bytes <= most_bytes as usize;
             if !fits || commands.len() >= self.most {
                 break;
             }
@@ -150,6 +152,9 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         self.queue.drop_front(commands.len());
         self.count_backlog();
         let epoch = self.opening.epoch.saturating_add(1);
+        if self.rules >= RulesNumber::EIGHTH {
+            self.long_blocks.begin(epoch);
+        }
         // From rules 8 on, only a liar calls its time doubtful.
         let has_doubts = self.rules < RulesNumber::EIGHTH;
         let bounds = [Stamp::ZERO, Stamp::MAX].map(|it| self.time(has_doubts.then_some(it)));

@@ -268,7 +268,12 @@ impl<R: Codec> Normal<R> {
                 client::Reply::NotLeader { leader: None }
             }
             (
-                Reply::Ticket { .. } | Reply::Signed | Reply::End | Reply::Foreign | Reply::Crowded,
+                Reply::Ticket { .. }
+                | Reply::Signed
+                | Reply::End
+                | Reply::Foreign
+                | Reply::Crowded
+                | Reply::Shared,
                 _,
             )
             | (_, Some(Sent { stage: Stage::Knocking, .. })) => return,

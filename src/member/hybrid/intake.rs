@@ -6,12 +6,22 @@
 //!
 //! As many clients may wait as the member has lately served in four election timeouts. So a command waits for about that long.
 
+use crate::limits::{REQUESTS, larger};
 use crate::time::{Instant, Span};
 
 /// So many clients may wait in any case. They fill an opening, which then costs little for each of them.
 const LEAST: usize = 64;
 /// For how many election timeouts a served client counts.
 const MEMORY: usize = 4;
+/// The charter's queue takes no more.
+const LIMIT: usize = larger(REQUESTS, LEAST);
+
+/// The requests that wait, and how many the charter takes, if that is known.
+#[derive(Clone, Copy)]
+pub(super) struct Load {
+    pub(super) waiting: usize,
+    pub(super) capacity: Option<usize>,
+}
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Intake {
@@ -34,15 +44,16 @@ impl Intake {
         self
     }
 
-    /// Whether so many waiting clients are too many.
-    pub(super) fn is_crowded(&self, waiting: usize) -> bool {
+    /// Whether too many clients wait.
+    pub(super) fn is_crowded(&self, load: Load) -> bool {
         let served = self.served.iter().map(|it| usize::from(*it)).sum();
-        waiting >= LEAST.saturating_add(served)
+        load.waiting >= LEAST.saturating_add(served).min(load.capacity.unwrap_or(LIMIT)).min(LIMIT)
     }
 
-    /// Whether there is room for another client beside so many. Keeps that room for it.
-    pub(super) fn invite(&mut self, waiting: usize) -> bool {
-        let has_room = !self.is_crowded(waiting.saturating_add(self.invited.into()));
+    /// Whether there is room for another client. Keeps that room for it.
+    pub(super) fn invite(&mut self, load: Load) -> bool {
+        let waiting = load.waiting.saturating_add(self.invited.into());
+        let has_room = !self.is_crowded(Load { waiting, ..load });
         self.invited = self.invited.saturating_add(has_room.into());
         has_room
     }

@@ -2,6 +2,7 @@
 
 mod admission;
 mod backup;
+mod checks;
 mod constitution;
 mod council;
 mod critical;
@@ -18,6 +19,7 @@ mod recall;
 mod recovery;
 mod roll_call;
 mod seen;
+mod states;
 #[cfg(test)]
 #[cfg(not(feature = "alloc"))]
 mod tests;
@@ -26,6 +28,7 @@ mod upgrade;
 
 use super::buffers::Encoding;
 use super::encoded::{Command, Encoded};
+use super::entries::NewEntries;
 use super::frames::{Fragment, Fragments};
 use super::journal::Written;
 use super::mode::{Context, Drive, ForMerging, Own, Run, capacities};
@@ -140,10 +143,25 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         input: group::Input<'_, Command, HashOf<K>>,
         cx: &mut Context<'_>,
     ) -> Result<(), Refused> {
+        self.step_with(input, &mut NewEntries::default(), cx)
+    }
+
+    fn step_with(
+        &mut self,
+        input: group::Input<'_, Command, HashOf<K>>,
+        new: &mut NewEntries<'_>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Refused> {
         if !self.has_log() {
             return Err(Refused::NotLeader { leader: None });
         }
-        step_group(&mut self.group, (self.council.council().state(), &mut self.errands), input, cx)
+        step_group(
+            &mut self.group,
+            (self.council.council().state(), &mut self.errands),
+            input,
+            new,
+            cx,
+        )
     }
 
     /// Tells the group what the council has decided, and gives it the time.
@@ -158,6 +176,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 &mut self.group,
                 (state, &mut self.errands),
                 group::Input::Charter(state.charter()),
+                &mut NewEntries::default(),
                 cx,
             );
         }
@@ -314,6 +333,7 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
     }
 
     fn settle(&mut self, cx: &mut Context<'_>) {
+        self.take_gathered(cx);
         for _ in 0..TURNS {
             self.advance_phase(cx);
             if self.has_log() {
@@ -346,7 +366,9 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
             Phase::Beginning(_) | Phase::Left | Phase::Stopped(_) => return None,
             Phase::Running if self.errands.decree.is_some() => Some(Instant::ORIGIN),
             Phase::Running => {
-                self.council.deadline().into_iter().chain(self.agreement.deadline()).min()
+                let all =
+                    [self.council.deadline(), self.agreement.deadline(), self.host.gathers_until()];
+                all.into_iter().flatten().min()
             }
             Phase::Leaving(_, it) => Some(it.due()),
         };

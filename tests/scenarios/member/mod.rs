@@ -1,6 +1,7 @@
 //! Whole members over bytes.
 
 mod backups;
+mod batches;
 mod chain;
 mod changes;
 mod clients;
