@@ -393,8 +393,8 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
     fn is_outdated(&self) -> bool {
         self.inner.is_outdated()
     }
-    fn invite(&mut self, cx: &Context<'_>) -> bool {
-        self.inner.invite(cx)
+    fn invite(&mut self, from: Caller, cx: &Context<'_>) -> bool {
+        self.inner.invite(from, cx)
     }
     fn take_signed(&mut self, from: Caller, bytes: &[u8], cx: &mut Context<'_>) {
         self.inner.take_signed(from, bytes, cx);

@@ -108,7 +108,7 @@ pub(super) trait Drive<S: State, K>: Sized + BackUp<K> {
     /// Answers a client that follows the members of a hybrid group.
     fn serve_end(&self, _: Caller, _: NeedEnd, _: &mut Context<'_>) {}
     /// Whether there is room for a client's critical command.
-    fn invite(&mut self, _: &Context<'_>) -> bool {
+    fn invite(&mut self, _: Caller, _: &Context<'_>) -> bool {
         true
     }
     /// Handles a client's signed request.

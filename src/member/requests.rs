@@ -36,6 +36,9 @@ pub(super) const WITH_END: u8 = 2;
 /// Asks whether the member has room for a critical command. A ticket says yes. A program with rules 7 always gives one.
 pub(super) const WITH_ROOM: &[u8] = &[3];
 
+/// A client asks a crowded group for room once in so many election timeouts.
+pub(super) const BETWEEN_KNOCKS: u64 = 6;
+
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Attempt {
     /// A random number of the client's start.
@@ -100,6 +103,8 @@ pub(super) enum Reply {
     End,
     /// Many other commands wait. This refuses a question. A command is kept, and gets its answer later. A program with rules 7 ignores it.
     Crowded,
+    /// The member now has the room that the client has [asked for](WITH_ROOM).
+    Room,
     /// A proof follows, then a [path](super::paths) to the root that it signs, and then the verdict.
     Shared,
 }
@@ -205,6 +210,7 @@ impl_codec!(enum Reply {
     10 => Signed,
     11 => End,
     12 => Crowded,
+    13 => Room,
     14 => Shared,
 });
 

@@ -32,7 +32,7 @@ pub(super) fn serve(
             let (_, need): (u8, _) = decode_all(bytes)?;
             mode.serve_end(from, need, cx);
         }
-        (Ask::Ticket, ..) if bytes == WITH_ROOM && !mode.invite(cx) => {
+        (Ask::Ticket, ..) if bytes == WITH_ROOM && !mode.invite(from, cx) => {
             cx.reply(from, Reply::Crowded);
         }
         (Ask::Ticket, ..) => {

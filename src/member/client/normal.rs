@@ -273,6 +273,7 @@ impl<R: Codec> Normal<R> {
                 | Reply::End
                 | Reply::Foreign
                 | Reply::Crowded
+                | Reply::Room
                 | Reply::Shared,
                 _,
             )

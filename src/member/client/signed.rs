@@ -21,7 +21,8 @@ use crate::member::config::slot_among;
 use crate::member::encoded::{Command, SharedCommand};
 use crate::member::paths::{read_path, root_of};
 use crate::member::requests::{
-    Ask, Attempt, DECREE, Reply, SignedDecree, Verdict, WITH_ROOM, identity, name_of_answer,
+    Ask, Attempt, BETWEEN_KNOCKS, DECREE, Reply, SignedDecree, Verdict, WITH_ROOM, identity,
+    name_of_answer,
 };
 use crate::member::{Bytes, Keys, PublicKey};
 use crate::quorum;
@@ -69,9 +70,6 @@ enum Awaits {
     /// The answer to a query.
     Answer,
 }
-
-/// A client asks a crowded group for room once in so many election timeouts.
-const BETWEEN_KNOCKS: u64 = 6;
 
 fn config(own: &Own, resend: Span, give_up: Span) -> broadcast::Config {
     // Clients that have begun together must not repeat together.
@@ -299,7 +297,7 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
                 }
                 return;
             }
-            (Reply::Ticket { .. }, _, Awaits::Room(given)) => {
+            (Reply::Ticket { .. } | Reply::Room, _, Awaits::Room(given)) => {
                 *given = given.with(from);
                 if given.len() > quorum::liars(contacts.len()) {
                     // The command follows the question for the number at once.

@@ -179,9 +179,19 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         self.intake(cx).is_crowded(load)
     }
 
-    pub(super) fn invite_client(&mut self, cx: &Context<'_>) -> bool {
+    pub(super) fn invite_client(&mut self, from: Caller, cx: &Context<'_>) -> bool {
         let load = self.load();
-        self.intake(cx).invite(load)
+        self.intake(cx).ask(from, load)
+    }
+
+    /// Tells the clients that have found no room, as far as there is some now.
+    pub(super) fn invite_next(&mut self, cx: &mut Context<'_>) {
+        if self.host.callers.intake.has_line() && self.phase == Phase::Running {
+            let load = self.load();
+            while let Some(next) = self.intake(cx).invite_next(load) {
+                cx.reply(next, Reply::Room);
+            }
+        }
     }
 
     /// Answers the question for a client's last number.

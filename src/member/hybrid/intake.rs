@@ -5,8 +5,12 @@
 //! That question and its answer have no signature. The member still takes every command that arrives.
 //!
 //! As many clients may wait as the member has lately served in four election timeouts. So a command waits for about that long.
+//! A client that finds no room stands in line, and the member tells it when there is some. Otherwise it would wait for its next question,
+//! while the group may be idle. A board has no line.
 
-use crate::limits::{REQUESTS, larger};
+use crate::bounded::Ring;
+use crate::limits::{IS_INLINE, MOST, REQUESTS, by_backend, larger};
+use crate::member::requests::{BETWEEN_KNOCKS, Caller};
 use crate::time::{Instant, Span};
 
 /// So many clients may wait in any case. They fill an opening, which then costs little for each of them.
@@ -23,6 +27,13 @@ pub(super) struct Load {
     pub(super) capacity: Option<usize>,
 }
 
+/// A client that has found no room, and the period in which it has asked.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+struct InLine {
+    caller: Caller,
+    since: Instant,
+}
+
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Intake {
     /// When the present period has begun. Each lasts for an election timeout.
@@ -31,6 +42,8 @@ pub(super) struct Intake {
     served: [u16; MEMORY + 1],
     /// The clients that were invited in the present period, and whose commands have not arrived.
     invited: u16,
+    /// A client that finds the line full asks again.
+    line: Ring<InLine, { by_backend(MOST.sessions, 0) }>,
 }
 
 impl Intake {
@@ -39,7 +52,14 @@ impl Intake {
         let periods = now.since(self.began_at).as_micros().checked_div(timeout.as_micros());
         for _ in (0..periods.unwrap_or(0)).take(self.served.len()) {
             let [first, second, third, fourth, _] = self.served;
-            *self = Self { began_at: now, served: [0, first, second, third, fourth], invited: 0 };
+            self.began_at = now;
+            self.served = [0, first, second, third, fourth];
+            self.invited = 0;
+        }
+        // Such a client has asked again, or has given up.
+        let is_stale = |it: &InLine| now.since(it.since) >= timeout.times(BETWEEN_KNOCKS);
+        while self.has_line() && self.line.get(0).is_some_and(is_stale) {
+            self.line.pop_front();
         }
         self
     }
@@ -51,11 +71,30 @@ impl Intake {
     }
 
     /// Whether there is room for another client. Keeps that room for it.
-    pub(super) fn invite(&mut self, load: Load) -> bool {
+    fn invite(&mut self, load: Load) -> bool {
         let waiting = load.waiting.saturating_add(self.invited.into());
         let has_room = !self.is_crowded(Load { waiting, ..load });
         self.invited = self.invited.saturating_add(has_room.into());
         has_room
+    }
+
+    /// Invites a client that asks for room, or puts it in line.
+    pub(super) fn ask(&mut self, caller: Caller, load: Load) -> bool {
+        let is_invited = !self.has_line() && self.invite(load);
+        if !is_invited && !IS_INLINE {
+            let _ = self.line.push(InLine { caller, since: self.began_at });
+        }
+        is_invited
+    }
+
+    pub(super) const fn has_line(&self) -> bool {
+        !IS_INLINE && !self.line.is_empty()
+    }
+
+    /// Invites the first client in line, if there is room.
+    pub(super) fn invite_next(&mut self, load: Load) -> Option<Caller> {
+        let is_invited = self.has_line() && self.invite(load);
+        is_invited.then(|| self.line.pop_front())?.map(|it| it.caller)
     }
 
     pub(super) const fn note_arrival(&mut self) {

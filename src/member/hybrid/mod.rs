@@ -320,8 +320,8 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
         self.generations.is_outdated
     }
 
-    fn invite(&mut self, cx: &Context<'_>) -> bool {
-        self.invite_client(cx)
+    fn invite(&mut self, from: Caller, cx: &Context<'_>) -> bool {
+        self.invite_client(from, cx)
     }
 
     fn take_signed(&mut self, from: Caller, bytes: &[u8], cx: &mut Context<'_>) {
@@ -352,6 +352,7 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
         self.follow_openings(cx);
         self.answer_operator(cx);
         self.answer_applied(cx);
+        self.invite_next(cx);
     }
 
     fn recall_commit(&mut self, entry: EntryId, cx: &mut Context<'_>) {
