@@ -6,10 +6,10 @@ use super::mode::{Context, Own};
 use super::records::{Kind, Records};
 use super::{ConfigError, State};
 use crate::bounded::{Blocks, List};
-use crate::codec::{Codec, Malformed, NoRoom};
+use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc;
 use crate::id::{Index, Members, Slot};
-use crate::limits::MOST;
+use crate::limits::{IS_INLINE, MOST};
 use crate::membership::roster;
 use crate::raft::{self, Message, Snapshot, Write};
 use crate::replica::{self, Header, Output, Replica};
@@ -44,7 +44,7 @@ pub(super) fn replica<S: State>(raft: raft::Raft, state: Encoded<S>) -> Replica<
     Replica::with(raft, hlc::Config::default(), roster::Config::default(), state)
 }
 
-/// The snapshots in the records, in the order of their writing.
+/// The snapshots in the records, in the order of their writing. One that was written in slices has only the first here.
 pub(super) fn snapshots(records: Records<'_>) -> impl Iterator<Item = Stored<'_>> {
     records
         .of(Kind::Snapshot)
@@ -66,7 +66,12 @@ pub(super) fn recover<S: State>(
 ) -> Result<(), Malformed> {
     replica.first_state().set_rules_number(super::config::FIRST_RULES);
     if let Some((snapshot, bytes)) = snapshot {
-        replica.resume(snapshot, bytes).map_err(|_| Malformed)?;
+        let is_cut = !IS_INLINE && bytes.len() < snapshot.size as usize;
+        let read = |sink: &mut dyn Sink| {
+            sink.put(bytes)?;
+            if is_cut { records.of(Kind::Slice).try_for_each(|it| sink.put(it)) } else { Ok(()) }
+        };
+        replica.resume_from(snapshot, read).map_err(|_| Malformed)?;
     }
     for mut bytes in records.after(Kind::LogImage).of(Kind::LogWrite) {
         replica

@@ -5,8 +5,8 @@
 //!
 //! Each seal says which earlier one was durable. That tells a write that a crash has cut off from later damage.
 //!
-//! Zeros between records are padding, and no checksum covers them. A host that writes whole words adds them at a sync. A record that spans
-//! several syncs is cut at multiples of 4 MiB in its file, so it gets none.
+//! Zeros between records are padding, and no checksum covers them. A host that writes whole words adds them at a sync, so no record
+//! spans one.
 
 use super::RecoverError;
 use super::sum::Sum;
@@ -24,6 +24,8 @@ pub(super) enum Kind {
     Snapshot = 3,
     /// The stage of a founder in the explicit founding.
     Founding = 4,
+    /// In format 2: further bytes of the snapshot with which the image begins.
+    Slice = 5,
     /// With Raft alone: the identity and the runs of the peers; the member's slot and its book; and why it must never run again.
     Gate = 8,
     Book = 9,

@@ -1,17 +1,17 @@
 //! A large snapshot of a member with Raft alone begins the next image. So it is written once, and over several steps.
 //!
-//! 1. The *draft* is the other file with a head and a part of the snapshot's record. It has no seal that counts, so a restart takes it
+//! 1. The *draft* is the other file with a head and the first *slices* of the snapshot. It has no seal that counts, so a restart takes it
 //!    for an image that was cut off. Meanwhile all other records go to the present file.
-//! 2. Each sync takes one more slice. So no sync of the log waits for more than that.
+//! 2. Each sync takes one more slice. So no sync of the log waits for more than that. A slice is a record of its own, because a
+//!    host may append zeros at each sync.
 //! 3. The step with the last slice writes the rest of the image. The replica hears that the snapshot is stored once that image is durable.
 //! 4. If the replica drops the snapshot, for example for that of a leader, the draft is erased.
 //!
 //! A hybrid member needs its former snapshot until the next one is certified. So it appends that one to the present file.
 
-use super::{Journal, head_of};
-use crate::codec::{Count, Sink};
+use super::Journal;
 use crate::member::buffers::USUAL;
-use crate::member::mode::Context;
+use crate::member::mode::{Context, FORMAT};
 use crate::member::records::Kind;
 use crate::member::sum::Sum;
 use crate::raft::Snapshot;
@@ -19,7 +19,7 @@ use crate::replica::Replica;
 use crate::state_machine::StateMachine;
 use core::mem::swap;
 
-/// Each slice ends at a multiple of this in its file. Otherwise a host that writes whole words would add its padding within the record.
+/// The bytes of a slice.
 const SLICE: usize = 4 << 20;
 const SCALED_SLICE: usize = 256;
 
@@ -28,9 +28,8 @@ pub(super) struct Draft {
     snapshot: Snapshot,
     /// How many of its bytes the file has.
     written: usize,
-    /// These four are as in the journal.
+    /// These three are as in the journal.
     file: usize,
-    format: u8,
     length: usize,
     sum: Sum,
 }
@@ -52,10 +51,8 @@ impl Context<'_> {
     /// Begins to store a snapshot, in the place of any other that is not whole yet.
     pub(in crate::member) fn begin_draft(&mut self, snapshot: Snapshot) {
         self.erase_draft();
-        let Journal { file, format, .. } = *self.journal;
-        let draft =
-            Draft { snapshot, written: 0, file: file ^ 1, format, length: 0, sum: Sum::NEW };
-        self.journal.draft = Some(draft);
+        let file = self.journal.file ^ 1;
+        self.journal.draft = Some(Draft { snapshot, written: 0, file, length: 0, sum: Sum::NEW });
     }
 
     fn erase_draft(&mut self) {
@@ -88,10 +85,6 @@ impl Context<'_> {
             self.erase_draft();
             return false;
         };
-        if draft.format != self.journal.format {
-            self.begin_draft(draft.snapshot);
-            return self.write_slice(replica);
-        }
         // The end of the sync brings another step. Until the present image is durable, the other file has the one that counts.
         if self.journal.is_syncing() || self.journal.image.is_some() {
             return false;
@@ -99,18 +92,17 @@ impl Context<'_> {
         // This seal also causes the next sync.
         self.seal();
         self.journal.swap_files(&mut draft);
-        if self.journal.length == 0 {
-            self.record_head();
-            let head =
-                head_of(Kind::Snapshot, Count::of(&draft.snapshot).saturating_add(bytes.len()));
-            let _ = crate::codec::Codec::encode(&(head, draft.snapshot), self);
-        }
         let rest = bytes.get(draft.written..).unwrap_or_default();
         let slice = if self.own.config.is_scaled_down { SCALED_SLICE } else { SLICE };
-        let room = slice.saturating_sub(self.journal.length.checked_rem(slice).unwrap_or(0));
-        // Clients would wait for the other slices if the log became full.
-        let part = rest.get(..room).filter(|_| !replica.is_crowded()).unwrap_or(rest);
-        let _ = self.put(part);
+        // A program with rules 7 reads no slices. And clients would wait for the other slices if the log became full.
+        let may_cut = self.journal.format == FORMAT && !replica.is_crowded();
+        let part = rest.get(..slice).filter(|_| may_cut).unwrap_or(rest);
+        if self.journal.length == 0 {
+            self.record_head();
+            self.record_with(Kind::Snapshot, encoding!(draft.snapshot), part);
+        } else {
+            self.record_with(Kind::Slice, encoding!(()), part);
+        }
         self.flush();
         self.journal.swap_files(&mut draft);
         draft.written = draft.written.saturating_add(part.len());

@@ -1,9 +1,9 @@
 //! Large states: the length of the log, snapshots that are written over several steps, and those that the host encodes.
 
 use super::*;
-use quorate::__private::sandbox::{Fuse, Note};
+use quorate::__private::sandbox::{Fuse, Note, Tamper};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
-use quorate::member::{Config, Input, Output};
+use quorate::member::{Bytes, Config, Input, Output};
 use quorate::rules::Policy;
 use quorate::{Event, Position, Refused, StateMachine};
 
@@ -153,7 +153,7 @@ fn a_large_snapshot_is_written_once_and_in_slices_of_4_mib() {
         group.advance(group.now.mono.after(Span::millis(1)));
     }
     seen.dedup();
-    assert!(seen.contains(&(8 << 20)), "{seen:?}");
+    assert!(seen.iter().any(|it| it >> 20 == 8), "{seen:?}");
     assert!(lengths(group, 0).iter().sum::<usize>() < size + 4_096);
     restart_all(group);
     assert_eq!(add(group, 1), sum + 1);
@@ -176,6 +176,39 @@ fn a_member_loses_nothing_if_it_ends_at_any_output_of_a_draft() {
         }
         group.start(0).unwrap();
         assert!((sum + 1..=sum + 2).contains(&add(group, 1)), "{outputs}");
+    }
+}
+
+/// Appends zeros to both files at each sync.
+struct Padding;
+
+impl Tamper for Padding {
+    fn hear(&mut self, _: Input<'_>) -> Vec<Output> {
+        Vec::new()
+    }
+
+    fn replace(&mut self, output: Output) -> Vec<Output> {
+        let mut bytes = Bytes::new();
+        bytes.extend(&[0; 3]).unwrap();
+        let zeros = |file| Output::Append { file, bytes: bytes.clone() };
+        match output {
+            Output::Sync(_) => vec![zeros(0), zeros(1), output],
+            _ => vec![output],
+        }
+    }
+}
+
+#[test]
+fn a_host_may_append_zeros_at_each_sync_of_a_draft() {
+    for policy in [Policy::Keep, Policy::Raise] {
+        let config = scaled::<Crashing>(1).with_upgrades(policy);
+        let group = &mut running::<Crashing>(&config, SIZE, 10);
+        group.hosts[0].liar = Some(Box::new(Padding));
+        let sum = add(group, 90);
+        group.run(Span::secs(1));
+        assert_eq!(compactions(group, 0).len(), 1);
+        restart_all(group);
+        assert_eq!(add(group, 1), sum + 1);
     }
 }
 
