@@ -26,6 +26,7 @@ const PATIENCE: u64 = 64;
 /// ```
 pub struct Frozen<S: State> {
     run: u64,
+    overdue: u64,
     parts: replica::Frozen<Encoded<S>>,
 }
 
@@ -33,7 +34,7 @@ impl<S: State> Frozen<S> {
     /// Encodes or measures the state, on any thread.
     #[must_use]
     pub fn encode(self) -> Snapshot {
-        Snapshot { run: self.run, encoded: self.parts.encode() }
+        Snapshot { run: self.run, overdue: self.overdue, encoded: self.parts.encode() }
     }
 }
 
@@ -55,6 +56,7 @@ impl<S: State> fmt::Debug for Frozen<S> {
 #[derive(Debug)]
 pub struct Snapshot {
     run: u64,
+    overdue: u64,
     encoded: replica::Encoded,
 }
 
@@ -64,6 +66,8 @@ pub(super) struct Background {
     adopted: Option<replica::Encoded>,
     /// Since when the replica waits for the host.
     since: Option<Instant>,
+    /// How often the member has stopped waiting. A result from before that would replace what the replica has measured since.
+    overdue: u64,
 }
 
 impl<M: Mode> Member<M> {
@@ -82,11 +86,11 @@ impl<M: Mode> Member<M> {
         let replica = self.mode.replica_mut();
         replica.leave_snapshots_to_host();
         let parts = replica.freeze(|it| Some(it.clone()))?;
-        Some(Frozen { run: self.own.run.number, parts })
+        Some(Frozen { run: self.own.run.number, overdue: self.background.overdue, parts })
     }
 
     /// Takes what [`freeze`](Self::freeze) has begun. The next step is due at once, and begins to write it. The member drops a snapshot
-    /// that another one has overtaken.
+    /// that another one has overtaken, or for which it has stopped waiting.
     ///
     /// # Errors
     /// [`Refused::Meaningless`] if the snapshot is of another member, or of an earlier start of this one. Drop it.
@@ -94,7 +98,9 @@ impl<M: Mode> Member<M> {
         if snapshot.run != self.own.run.number {
             return Err(Refused::Meaningless);
         }
-        self.background.adopted = Some(snapshot.encoded);
+        if snapshot.overdue == self.background.overdue {
+            self.background.adopted = Some(snapshot.encoded);
+        }
         Ok(())
     }
 }
@@ -120,7 +126,10 @@ impl Background {
         let out = &mut Collect(&mut outputs, |it| cx.event(it));
         let snapshot = match self.adopted.take() {
             Some(encoded) => replica.adopt(encoded, out),
-            None if is_overdue => replica.encode_without_host(out),
+            None if is_overdue => {
+                self.overdue = self.overdue.wrapping_add(1);
+                replica.encode_without_host(out)
+            }
             None => return,
         };
         self.since = None;

@@ -180,14 +180,17 @@ impl<S: StateMachine> Replica<S> {
         !matches!(self.encoder, Encoder::Step | Encoder::Host)
     }
 
-    /// Stops waiting for the host, and takes the snapshot that is due. Returns it, if it must be stored.
+    /// Stops waiting for the host, and does what was left to it. Returns the snapshot, if there is one to store.
     pub(crate) fn encode_without_host<X: Outbox<Output> + ?Sized>(
         &mut self,
         out: &mut X,
     ) -> Option<Snapshot> {
         let former = core::mem::replace(&mut self.encoder, Encoder::Step);
-        let is_due = !matches!(former, Encoder::CountIsDue | Encoder::Counting)
-            && self.applied.entry.index > self.raft.log().start().index;
+        if matches!(former, Encoder::CountIsDue | Encoder::Counting) {
+            self.count_in_step(out);
+            return None;
+        }
+        let is_due = self.applied.entry.index > self.raft.log().start().index;
         if is_due && self.may_take_snapshot() { self.write_snapshot(out) } else { None }
     }
 }

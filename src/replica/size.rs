@@ -189,8 +189,7 @@ impl<S: StateMachine> Replica<S> {
         if stored.is_none() && !self.is_too_large() && self.leaves_count_to_host() {
             return;
         }
-        let size = self.snapshot_size().filter(|it| *it <= self.longest_snapshot());
-        self.note_count(self.applied.entry.index, size, out);
+        let size = self.count_in_step(out);
         if stored.is_none() || self.is_too_large() {
             return;
         }
@@ -201,6 +200,16 @@ impl<S: StateMachine> Replica<S> {
         } else if self.may_take_snapshot() {
             self.begin_snapshot(out);
         }
+    }
+
+    /// Measures the present state, and returns its size if it fits a snapshot.
+    pub(super) fn count_in_step<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        out: &mut X,
+    ) -> Option<usize> {
+        let size = self.snapshot_size().filter(|it| *it <= self.longest_snapshot());
+        self.note_count(self.applied.entry.index, size, out);
+        size
     }
 
     /// Takes the size that a snapshot after this entry would have. `None` if the state would fit none.

@@ -3,11 +3,12 @@
 use super::*;
 use quorate::__private::sandbox::{Fuse, Note, Tamper};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
+use quorate::member::client::Refusal;
 use quorate::member::{Bytes, Config, Input, Output};
 use quorate::rules::Policy;
 use quorate::{Event, Position, Refused, StateMachine};
 
-/// A sum, and so many bytes beside it.
+/// A sum, and so many bytes beside it. A command above one adds to both.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 struct Padded {
     sum: u64,
@@ -20,6 +21,7 @@ impl StateMachine for Padded {
 
     fn apply(&mut self, _: Position, command: &u64) -> u64 {
         self.sum += command;
+        self.size += usize::try_from(command.saturating_sub(1)).unwrap();
         self.sum
     }
 
@@ -288,6 +290,26 @@ fn a_snapshot_of_the_leader_overtakes_the_one_that_the_host_encodes() {
     group.run(Span::millis(200));
     restart_all(group);
     assert_all_have(group, sum);
+}
+
+#[test]
+fn a_member_measures_the_state_itself_and_ignores_the_late_size_from_its_host() {
+    let limits = Limits { snapshot: 16_000, sessions: 16, ..SHORT };
+    let group = &mut running::<Crashing>(&scaled::<Crashing>(1).with_limits(limits), SIZE, 11);
+    add(group, 60);
+    group.run(Span::secs(1));
+    group.hosts[0].encoder.time = Some(Span::millis(5));
+    group.hosts[0].encoder.stuck = 100;
+    while group.hosts[0].encoder.clones == 0 {
+        add(group, 1);
+    }
+    assert!(matches!(group.ask(0, &Request::Normal(20_000)), Ok(Outcome::Done(_))));
+    group.run(Span::millis(150).times(68));
+    let refused = Ok(Outcome::Refused(Refusal::StateTooLarge));
+    assert_eq!(group.ask(0, &Request::Normal(2)), refused);
+    group.hosts[0].encoder.mend();
+    group.run(Span::millis(200));
+    assert_eq!(group.ask(0, &Request::Normal(2)), refused);
 }
 
 #[test]
