@@ -18,7 +18,7 @@ use super::wall_clock::WallClockWatch;
 use super::{Mode, State};
 use crate::bounded::{List, Ring};
 use crate::id::{ClientId, Index};
-use crate::limits::{COMMAND, IS_INLINE, MAY_PROPOSE, MOST, PROPOSALS, by_backend};
+use crate::limits::{COMMAND, IS_INLINE, LOG_ENTRIES, MAY_PROPOSE, MOST, PROPOSALS, by_backend};
 use crate::machine::Refused;
 use crate::pace::Window;
 use crate::replica::{self, Outcome, Replica, Request, client_behind};
@@ -48,7 +48,7 @@ pub(super) struct Waiting {
     has_gap: bool,
     /// Whether a command that is longer than [`COMMAND`] may wait, for the log or in it.
     pub(super) has_long: bool,
-    logged: Ring<(Index, Waiter), { MOST.entries }>,
+    logged: Ring<(Index, Waiter), LOG_ENTRIES>,
     window: Window,
     #[cfg(feature = "alloc")]
     pub(super) commits: super::commits::Commits,
