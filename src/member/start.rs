@@ -72,7 +72,8 @@ impl<S, K> Start<S, K> {
     /// The new group does not know later leases.
     ///
     /// Give the backup at each start until the group is founded. Later starts may give the same backup and floor, or none. A state above
-    /// the new [limit](Config::with_state_limit) is restored, and then takes only commands that shrink it.
+    /// the new [limit](Config::with_state_limit) is restored, and then takes only commands that shrink it. A limit that the former
+    /// group had raised stays.
     ///
     /// ```
     /// # use quorate::{id::{GroupId, NodeId}, lease::Table, member::*, time::Now};
