@@ -1,13 +1,14 @@
 //! Large states: the length of the log, snapshots that are written over several steps, and those that the host encodes.
 
 use super::*;
-use quorate::__private::sandbox::{Fuse, Note};
+use quorate::__private::sandbox::{Fuse, Note, Tamper};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
-use quorate::member::{Config, Input, Output};
+use quorate::member::client::Refusal;
+use quorate::member::{Bytes, Config, Input, Output};
 use quorate::rules::Policy;
 use quorate::{Event, Position, Refused, StateMachine};
 
-/// A sum, and so many bytes beside it.
+/// A sum, and so many bytes beside it. A command above one adds to both.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 struct Padded {
     sum: u64,
@@ -20,6 +21,7 @@ impl StateMachine for Padded {
 
     fn apply(&mut self, _: Position, command: &u64) -> u64 {
         self.sum += command;
+        self.size += usize::try_from(command.saturating_sub(1)).unwrap();
         self.sum
     }
 
@@ -153,7 +155,7 @@ fn a_large_snapshot_is_written_once_and_in_slices_of_4_mib() {
         group.advance(group.now.mono.after(Span::millis(1)));
     }
     seen.dedup();
-    assert!(seen.contains(&(8 << 20)), "{seen:?}");
+    assert!(seen.iter().any(|it| it >> 20 == 8), "{seen:?}");
     assert!(lengths(group, 0).iter().sum::<usize>() < size + 4_096);
     restart_all(group);
     assert_eq!(add(group, 1), sum + 1);
@@ -176,6 +178,39 @@ fn a_member_loses_nothing_if_it_ends_at_any_output_of_a_draft() {
         }
         group.start(0).unwrap();
         assert!((sum + 1..=sum + 2).contains(&add(group, 1)), "{outputs}");
+    }
+}
+
+/// Appends zeros to both files at each sync.
+struct Padding;
+
+impl Tamper for Padding {
+    fn hear(&mut self, _: Input<'_>) -> Vec<Output> {
+        Vec::new()
+    }
+
+    fn replace(&mut self, output: Output) -> Vec<Output> {
+        let mut bytes = Bytes::new();
+        bytes.extend(&[0; 3]).unwrap();
+        let zeros = |file| Output::Append { file, bytes: bytes.clone() };
+        match output {
+            Output::Sync(_) => vec![zeros(0), zeros(1), output],
+            _ => vec![output],
+        }
+    }
+}
+
+#[test]
+fn a_host_may_append_zeros_at_each_sync_of_a_draft() {
+    for policy in [Policy::Keep, Policy::Raise] {
+        let config = scaled::<Crashing>(1).with_upgrades(policy);
+        let group = &mut running::<Crashing>(&config, SIZE, 10);
+        group.hosts[0].liar = Some(Box::new(Padding));
+        let sum = add(group, 90);
+        group.run(Span::secs(1));
+        assert_eq!(compactions(group, 0).len(), 1);
+        restart_all(group);
+        assert_eq!(add(group, 1), sum + 1);
     }
 }
 
@@ -255,6 +290,26 @@ fn a_snapshot_of_the_leader_overtakes_the_one_that_the_host_encodes() {
     group.run(Span::millis(200));
     restart_all(group);
     assert_all_have(group, sum);
+}
+
+#[test]
+fn a_member_measures_the_state_itself_and_ignores_the_late_size_from_its_host() {
+    let limits = Limits { snapshot: 16_000, sessions: 16, ..SHORT };
+    let group = &mut running::<Crashing>(&scaled::<Crashing>(1).with_limits(limits), SIZE, 11);
+    add(group, 60);
+    group.run(Span::secs(1));
+    group.hosts[0].encoder.time = Some(Span::millis(5));
+    group.hosts[0].encoder.stuck = 100;
+    while group.hosts[0].encoder.clones == 0 {
+        add(group, 1);
+    }
+    assert!(matches!(group.ask(0, &Request::Normal(20_000)), Ok(Outcome::Done(_))));
+    group.run(Span::millis(150).times(68));
+    let refused = Ok(Outcome::Refused(Refusal::StateTooLarge));
+    assert_eq!(group.ask(0, &Request::Normal(2)), refused);
+    group.hosts[0].encoder.mend();
+    group.run(Span::millis(200));
+    assert_eq!(group.ask(0, &Request::Normal(2)), refused);
 }
 
 #[test]
