@@ -18,7 +18,7 @@ use super::wall_clock::WallClockWatch;
 use super::{Mode, State};
 use crate::bounded::{List, Ring};
 use crate::id::{ClientId, Index};
-use crate::limits::{COMMAND, IS_INLINE, MAY_PROPOSE, MOST, PROPOSALS, by_backend};
+use crate::limits::{COMMAND, IS_INLINE, Limit, MAY_PROPOSE, MOST, PROPOSALS, by_backend};
 use crate::machine::Refused;
 use crate::pace::Window;
 use crate::replica::{self, Outcome, Replica, Request, client_behind};
@@ -224,16 +224,24 @@ impl Context<'_> {
             return false;
         }
         let mut held = core::mem::take(&mut self.waiting.held);
-        let batch = self.own.config.limits().batch;
+        let mut batch = self.own.config.limits().batch;
         while let Some(requests @ [_, ..]) =
             self.waiting.next_batch(&mut held, batch.min(mode.room()))
         {
             let count = requests.len();
             self.waiting.is_submitting = true;
             if let Err(refused) = mode.feed(replica::Input::Submit { requests }, self) {
+                let is_logged = !core::mem::take(&mut self.waiting.is_submitting);
                 let reply = match refused {
                     // A later part of the step has failed.
-                    _ if !self.waiting.is_submitting => Reply::Unknown,
+                    _ if is_logged => Reply::Unknown,
+                    // The next commit makes room. If the batch left the queue, shorter ones could take that room for ever.
+                    Refused::Full(Limit::UncommittedBytes) => break,
+                    // The log may be too empty for a snapshot, and so never have room for the whole batch.
+                    Refused::Full(Limit::Entries) if count > 1 => {
+                        batch = count / 2;
+                        continue;
+                    }
                     Refused::NotLeader { leader } => {
                         Reply::NotLeader(leader.and_then(|it| mode.node_at(it)))
                     }

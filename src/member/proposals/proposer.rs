@@ -43,6 +43,9 @@ pub(super) struct Proposer {
     next: u64,
     /// Whether the next step may be able to send more.
     is_due: bool,
+    /// Whether the member has seen a session of its own open since its start or its last snapshot. Until then it may need a snapshot, after
+    /// which all that it has sent would be unknown. Later it does not wait for an opening, or others could evict each session before its use.
+    keeps_up: bool,
     /// Whether the leader was asked what it lacks, or to open the session.
     has_asked: bool,
     /// The highest number from which the present leader has got the proposals again.
@@ -72,6 +75,7 @@ impl Proposer {
             route: None,
             next: 1,
             is_due: false,
+            keeps_up: false,
             has_asked: false,
             repeated_from: 0,
             retry: Retry::between(timeout.divided(5), timeout.times(4)),
@@ -206,13 +210,12 @@ impl Proposer {
         if let Some(lack) = cx.waiting.lack.pop() {
             self.hear_lack(lack);
         }
-        let is_open = matches!(self.session, Session::Open(_));
-        if let Some(offer) = self.offer().filter(|_| is_late || !(is_open || self.has_asked)) {
+        if let Some(offer) = self.offer().filter(|_| is_late || !(self.keeps_up || self.has_asked))
+        {
             self.has_asked = true;
             mode.send_for_proposals(leader, encoding!(Message::Offer(offer)), cx);
         }
-        // A member that has just started may need a snapshot, after which all that it has sent would be unknown.
-        if !is_open {
+        if !self.keeps_up {
             return;
         }
         let most = self.window.piece().min(cx.own.config.limits().batch_bytes) as usize;
@@ -277,6 +280,7 @@ impl Proposer {
         if !has_seen_all || !is_running {
             self.give_up(mode, |it| !is_running || it.queue.oldest() <= it.last_offered);
             self.session = Session::None;
+            self.keeps_up = false;
         }
         self.give_up(mode, |it| it.is_overdue(cx));
         self.follow_session(mode);
@@ -374,6 +378,7 @@ impl Proposer {
             let opening = Body::Request(Request::Open { client: session });
             self.session = if replica.entries(at.next(), applied).any(|it| it.body == opening) {
                 self.is_due |= self.next < self.queue.end();
+                self.keeps_up = true;
                 Session::Open(session)
             } else if self.queue.is_empty() {
                 Session::None

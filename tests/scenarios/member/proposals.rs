@@ -125,6 +125,16 @@ fn proposals_wait_for_room_in_a_full_log() {
 }
 
 #[test]
+fn a_batch_that_the_rest_of_a_short_log_cannot_take_enters_it_in_parts() {
+    let limits = Limits { entries: 1_100, runs: 8, ..SERVER };
+    let mut world = World::<Plain>::new(&World::<Plain>::config().with_limits(limits));
+    let at = world.leader();
+    world.propose_notes(at, 6_000, 17);
+    world.assert_consistent();
+    assert_eq!(world.done(at), 6_000);
+}
+
+#[test]
 fn proposals_wait_while_too_many_bytes_are_uncommitted() {
     let limits = Limits { uncommitted_bytes: 4 << 10, batch: 8, ..SERVER };
     for leads in [true, false] {
@@ -277,6 +287,33 @@ fn share_the_leader<M: NotesMode>(config: &Config) {
 fn a_busy_host_leaves_room_for_clients_and_for_other_hosts() {
     share_the_leader::<Mixed>(&World::<Mixed>::config());
     share_the_leader::<Plain>(&World::<Plain>::config().for_streams());
+}
+
+/// The log always has an uncommitted command of a client, so it never takes a batch above its limit of bytes.
+#[test]
+fn clients_do_not_overtake_a_long_batch_for_ever() {
+    let limits = Limits { uncommitted_bytes: 64 << 10, ..SERVER };
+    let mut world = World::<Plain>::new(&World::<Plain>::config().with_limits(limits));
+    world.delay = Span::millis(1);
+    world.sync = Span::millis(1);
+    (0..3).for_each(|_| _ = world.add_user());
+    let at = world.leader();
+    world.propose_notes(at, 3_000, 800);
+    load(&mut world, &[], Span::millis(500));
+    assert_eq!(world.done(at), 3_000);
+}
+
+#[test]
+fn followers_that_evict_each_others_sessions_go_on() {
+    let limits = Limits { sessions: 2, ..SERVER };
+    let mut world = World::<Plain>::new(&World::<Plain>::config().with_limits(limits));
+    world.delay = Span::millis(1);
+    world.sync = Span::millis(1);
+    world.add_user();
+    (0..3).for_each(|at| world.propose_notes(at, 1_000, 64));
+    load(&mut world, &[], Span::millis(500));
+    assert_eq!([0, 1, 2].map(|at| world.done(at)), [1_000; 3]);
+    world.assert_consistent();
 }
 
 /// The leader assumes that each command under way may grow the state by 1 MiB.
