@@ -155,11 +155,9 @@ impl<R: Codec> Normal<R> {
     fn begin(&mut self, first: Option<u8>, cx: &mut Context<'_, R>) {
         self.sent = None;
         self.knocked = Members::NONE;
-        self.machine.prepare(
-            first,
-            cx.own.config.timeout.times(2),
-            self.gives_up_at.since(cx.now.mono),
-        );
+        let left = self.gives_up_at.since(cx.now.mono);
+        // Only the end of an attempt turns the client from a silent member, so the first one must not outlast its request.
+        self.machine.prepare(first, cx.own.config.timeout.times(2).min(left), left);
         let kind = self.guarantee().map_or(client::Kind::Command, |_| client::Kind::Query);
         self.step(Input::Ask { work: &(), kind }, cx);
     }
@@ -306,7 +304,7 @@ impl<R: Codec> Normal<R> {
             }
             (Reply::Busy, _) => when_busy(attempt.number),
             (Reply::Rejected, _) => {
-                self.refusal = reason_in(rest);
+                self.refusal = newest.map_or(self.refusal, |_| reason_in(rest));
                 client::Reply::Rejected
             }
         };

@@ -1,7 +1,7 @@
 //! Clients' queries.
 
 use super::*;
-use quorate::__private::sandbox::{Disk, Route};
+use quorate::__private::sandbox::{Disk, Route, User};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink, decode_all};
 use quorate::id::NodeId;
 use quorate::lease::{self, Name, Table};
@@ -355,4 +355,39 @@ fn a_table_answers_who_holds_a_scope() {
     assert_eq!(ask(group, Request::Query(query)), Outcome::Done(expired));
     group.run(Span::secs(1));
     assert_eq!(ask(group, Request::Query(query)), free);
+}
+
+#[test]
+fn a_client_with_a_short_timeout_leaves_a_dead_member() {
+    for request in [Request::StaleQuery(STOCK), Request::Normal(STOCK)] {
+        let group = &mut founded::<Plain>(3, 8);
+        let client = Client::new(&group.config, 1).unwrap().with_timeout(Span::millis(200));
+        group.users[1] = User::new(client);
+        group.crash(0);
+        group.run(Span::secs(2));
+        assert_eq!(ask(group, request.clone()), UNAVAILABLE);
+        assert_eq!(ask(group, request), Outcome::Done(0));
+    }
+}
+
+#[test]
+fn a_late_refusal_of_a_query_is_not_that_of_the_next_command() {
+    let group = &mut founded::<Plain>(3, 9);
+    begin(group, 1, &Request::Query(Command::Stock(1)));
+    let mut answers = Vec::new();
+    while group.users[1].outcome.is_none() {
+        group.advance(group.now.mono.after(Span::micros(100)));
+        answers.extend(group.flights.values().cloned());
+    }
+    assert_eq!(group.users[1].outcome.take(), Some(Outcome::Refused(Refusal::NoQuery)));
+    reach_only(group, &[]);
+    begin(group, 1, &Request::Normal(STOCK));
+    for (route, bytes) in answers {
+        if let Route::Answer(at, 1) = route {
+            let from = group.node_at(at);
+            group.step_user(1, client::Input::Answer { from, bytes: &bytes }).unwrap();
+        }
+    }
+    group.run(Span::secs(11));
+    assert_eq!(group.users[1].outcome, Some(UNAVAILABLE));
 }
