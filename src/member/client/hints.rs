@@ -1,7 +1,7 @@
 //! What the clients of a [pool](super::pool) have learned about the members. Without it, each client that was idle would wait for a dead
 //! leader, and would know no present member once all were replaced.
 
-use super::{Client, Context};
+use super::{Client, Context, Output};
 use crate::bounded::List;
 use crate::id::{Index, NodeId};
 use crate::limits::MOST;
@@ -34,6 +34,19 @@ impl Hints {
 }
 
 impl<S: State, K: Keys> Client<S, K> {
+    /// Whether a client with keys would ask for later members now, if it had a request.
+    pub(super) fn is_look_due(&self, now: Now) -> bool {
+        let Some(signing) = &self.signing else { return false };
+        signing.chain.deadline(&self.own).is_none_or(|at| at <= now.mono)
+    }
+
+    /// Asks for later members as at the beginning of a request.
+    pub(super) fn look_for_members(&mut self, now: Now, out: &mut dyn FnMut(Output<S::Response>)) {
+        let Some(signing) = &mut self.signing else { return };
+        signing.chain.hurry(&self.own);
+        signing.chain.settle(self.normal.nodes(), &mut Context { now, own: &self.own, out });
+    }
+
     /// Call this only between two requests.
     pub(super) fn take_hints(&mut self, now: Now, hints: &Hints) {
         // An idle client sends nothing.

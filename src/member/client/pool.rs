@@ -4,7 +4,7 @@
 //! answer. A client that begins a request takes what the others have learned about the members.
 
 use super::hints::Hints;
-use super::{Client, Outcome, Request};
+use super::{Client, Outcome, Refusal, Request};
 use crate::bounded::{List, Map, Tree};
 use crate::codec::Codec;
 use crate::group::OPERATOR;
@@ -171,7 +171,7 @@ impl<S: State> Pool<S> {
     }
 
     /// The same pool, which also signs as [`Client::with_keys`] does. Each id carries one critical command or certified query at a time.
-    /// The pool follows the changes of the members while such a request waits.
+    /// The pool follows the changes of the members while it has requests of any kind.
     ///
     /// # Errors
     /// [`ConfigError`] if the group is no hybrid one, or unless there are from one to as many ids as sessions, all different. The
@@ -247,7 +247,19 @@ impl<S: State, K: Keys> Pool<S, K> {
             lane.client.take_hints(now, &self.hints);
         }
         self.drive(now, place, None, out, |client, out| client.begin(now, request, bytes, out));
+        if let Some(&place) = self.signing.places.last() {
+            self.look_for_members(now, place, out);
+        }
         Ok(())
+    }
+
+    /// Lets an idle client with keys ask for later members, if that is due. The others cannot check who those are.
+    fn look_for_members(&mut self, now: Now, place: usize, out: Out<'_, S>) {
+        let Some(lane) = self.lanes.get_mut(place).filter(|it| it.client.is_look_due(now)) else {
+            return;
+        };
+        lane.client.take_hints(now, &self.hints);
+        self.drive(now, place, None, out, |client, out| client.look_for_members(now, out));
     }
 
     fn take_idle(&mut self, needs_keys: bool) -> Option<usize> {
@@ -283,11 +295,14 @@ impl<S: State, K: Keys> Pool<S, K> {
         let number = lane.number;
         let mut has_ended = false;
         let mut is_served = false;
+        let mut is_unanswered = false;
         step(&mut lane.client, &mut |output| match output {
             super::Output::Send { to, bytes } => out(Output::Send { to, bytes }),
             super::Output::Done(outcome) => {
                 has_ended = true;
                 is_served = !matches!(outcome, Outcome::Refused(_) | Outcome::Unknown);
+                is_unanswered =
+                    matches!(outcome, Outcome::Refused(Refusal::Unavailable) | Outcome::Unknown);
                 out(Output::Done { number, outcome });
             }
         });
@@ -296,6 +311,9 @@ impl<S: State, K: Keys> Pool<S, K> {
         // A request that has stayed with its first member has no news, and may have begun before the last news.
         if is_served && !is_signing && sender != lane.first_asked {
             self.hints.server = sender;
+        } else if is_unanswered && !is_signing && self.hints.server == lane.first_asked {
+            // Each client goes on from the member that it has reached.
+            self.hints.server = None;
         }
         if has_ended {
             self.under_way = self.under_way.saturating_sub(1);

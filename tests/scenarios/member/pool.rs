@@ -287,24 +287,55 @@ fn idle_clients_of_a_pool_follow_the_replacement_of_all_raft_members() {
     assert_eq!(world.responses(&Request::Normal(ADD), 10), Vec::from_iter(4..=13));
 }
 
+/// Replaces a founder of four by the node whose id is higher by four.
+fn replace_founder(group: &mut Sandbox<Full>, nth: u64) {
+    let [old, new] = [nth, nth + 4].map(NodeId::new);
+    let key = TestKeys::of(nth + 4).unwrap().public();
+    group.add_host(new, Disk::default()).unwrap();
+    group.users[OPERATOR] = group.new_user(OPERATOR).unwrap();
+    assert_eq!(group.ask(OPERATOR, &Request::Replace { old, new, key }), Ok(Outcome::Changed));
+    let at = nth as usize - 1;
+    assert!(group.run_until(Span::secs(60), |it| member(it, at).status() == Status::Left));
+    let contacts = (nth + 1..=nth + 4).map(Sandbox::<Full>::node);
+    group.config = group.config.clone().with_contacts(contacts);
+    group.run(Span::secs(1));
+}
+
 #[test]
 fn idle_clients_of_a_pool_follow_the_replacement_of_all_hybrid_members() {
     let mut world = hybrid(Sandbox::<Full>::config(4), 5, 5);
     world.group.run(Span::secs(5));
     for nth in 1..=4 {
-        let group = &mut world.group;
-        let [old, new] = [nth, nth + 4].map(NodeId::new);
-        let key = TestKeys::of(nth + 4).unwrap().public();
-        group.add_host(new, Disk::default()).unwrap();
-        group.users[OPERATOR] = group.new_user(OPERATOR).unwrap();
-        assert_eq!(group.ask(OPERATOR, &Request::Replace { old, new, key }), Ok(Outcome::Changed));
-        let at = nth as usize - 1;
-        assert!(group.run_until(Span::secs(60), |it| member(it, at).status() == Status::Left));
-        let contacts = (nth + 1..=nth + 4).map(Sandbox::<Full>::node);
-        group.config = group.config.clone().with_contacts(contacts);
-        group.run(Span::secs(1));
+        replace_founder(&mut world.group, nth);
         assert_eq!(world.responses(&Request::Critical(ADD), 1), [nth]);
     }
     assert_eq!(world.responses(&Request::Normal(ADD), 5), Vec::from_iter(5..=9));
     assert_eq!(world.responses(&Request::Critical(ADD), 5), Vec::from_iter(10..=14));
+}
+
+#[test]
+fn a_pool_with_keys_follows_the_members_although_it_signs_nothing() {
+    let mut world = hybrid(Sandbox::<Full>::config(4), 5, 1);
+    world.group.run(Span::secs(5));
+    for nth in 1..=4 {
+        replace_founder(&mut world.group, nth);
+        for _ in 0..5 {
+            assert_eq!(world.responses(&Request::Query(Command::Stock(0)), 5), [0; 5], "{nth}");
+            world.group.run(Span::secs(1));
+        }
+    }
+    assert_eq!(world.responses(&Request::CertifiedQuery(Command::Stock(0)), 1), [0]);
+}
+
+#[test]
+fn a_pool_with_a_short_timeout_leaves_a_dead_member() {
+    let mut world = keyless::<Plain>(1);
+    world.pool = world.pool.with_timeout(Span::millis(200));
+    assert_eq!(world.responses(&Request::Normal(ADD), 1), [1]);
+    let at = leader(&world.group);
+    world.group.crash(at);
+    world.group.run(Span::secs(2));
+    world.send(&Request::Normal(ADD));
+    assert_eq!(world.finish(), [Outcome::Refused(Refusal::Unavailable)]);
+    assert_eq!(world.responses(&Request::Normal(ADD), 1), [2]);
 }
