@@ -432,6 +432,7 @@ impl<C: Command, H: HashFunction> StateMachine for Charter<C, H> {
 
     fn set_rules_number(&mut self, rules: RulesNumber) {
         self.rules = rules;
+        self.count_backlog();
     }
 
     /// Raises the number of the charter alone. To raise that of the replicas too, put their command into the decree.

@@ -139,8 +139,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         let (base, time) = (self.select_base(), self.time(None));
         let holders = self.holders_of(&base);
         let (mut commands, mut bytes, due) = (List::new(), 0_usize, self.known_to_all());
-        let is_wide = self.rules >= RulesNumber::EIGHTH;
-        let most_bytes = if is_wide { self.opening_bytes } else { self.most_bytes };
+        let most_bytes = self.bytes_of_opening();
         for first in self.queue.iter().take(due) {
             bytes = bytes.saturating_add(Count::of(&first.command));
             let fits = commands.is_empty() || bytes <= most_bytes as usize;

@@ -13,7 +13,7 @@ use crate::state_machine::Position;
 /// From rules 8 on, no client's command waits for more openings than these. Its client would give up before it takes effect.
 const OPENINGS: usize = 8;
 
-/// How many openings the queue needs under rules 8, and what the last of them holds. It follows from the queue, so no snapshot has it.
+/// How many openings the queue needs, and what the last of them holds. It follows from the queue and the rules, so no snapshot has it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Backlog {
     openings: usize,
@@ -49,16 +49,21 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
         Some(each.saturating_mul(OPENINGS - 1))
     }
 
-    /// Call this whenever commands have left the queue.
+    /// The most bytes of the commands in the next opening.
+    pub(super) fn bytes_of_opening(&self) -> u32 {
+        if self.rules >= RulesNumber::EIGHTH { self.opening_bytes } else { self.most_bytes }
+    }
+
+    /// Call this whenever commands have left the queue, or the rules have changed.
     pub(super) fn count_backlog(&mut self) {
-        let add =
-            |all: Backlog, it: &Critical<C>| all.with(&it.command, self.most, self.opening_bytes);
+        let most_bytes = self.bytes_of_opening();
+        let add = |all: Backlog, it: &Critical<C>| all.with(&it.command, self.most, most_bytes);
         self.backlog = self.queue.iter().fold(Backlog::NONE, add);
     }
 
     /// Returns whether the queue has had room.
     fn enqueue(&mut self, critical: Critical<C>) -> bool {
-        let backlog = self.backlog.with(&critical.command, self.most, self.opening_bytes);
+        let backlog = self.backlog.with(&critical.command, self.most, self.bytes_of_opening());
         self.queue.push(critical).map(|()| self.backlog = backlog).is_ok()
     }
 
@@ -148,6 +153,7 @@ impl<C: Command, H: HashFunction> Charter<C, H> {
     ) -> Answer {
         if to.0 > self.rules || to.1 > self.version || self.rules >= RulesNumber::EIGHTH {
             (self.rules, self.version) = (to.0.max(self.rules), to.1.max(self.version));
+            self.count_backlog();
             self.raise = command.cloned();
             self.queue_raise(at);
         }

@@ -6,6 +6,7 @@ use quorate::Machine;
 use quorate::id::ClientId;
 use quorate::member::client::{Input, Outcome, Output, Request};
 use quorate::member::{self, Client, Hybrid, Keys};
+use quorate::rules::Policy;
 use quorate::time::Span;
 
 type Group = Sandbox<Hybrid<Shop, MeteredKeys>>;
@@ -20,11 +21,13 @@ const SLOW: Processor = Processor {
 };
 
 fn group_with(clients: u64, timeout: Span, seed: u64) -> Group {
+    group_from(Group::config(4).with_election_timeout(timeout), clients, seed)
+}
+
+fn group_from(config: member::Config, clients: u64, seed: u64) -> Group {
     let ids = || (2_001..).take(clients as usize);
     let keys = |id| MeteredKeys::of(id).unwrap();
-    let config = ids().fold(Group::config(4).with_election_timeout(timeout), |config, id| {
-        config.with_client(ClientId::new(id), keys(id).public())
-    });
+    let config = ids().fold(config, |it, id| it.with_client(ClientId::new(id), keys(id).public()));
     let mut group = Group::new(&config, Shop::default(), seed).unwrap();
     assert_eq!(group.ask(0, &Request::Critical(Command::Stock(0))), Ok(Outcome::Done(0)));
     group.run(Span::secs(2));
@@ -106,6 +109,17 @@ fn offer(group: &mut Group, request: &Request<Command>, rate: u64, seconds: u64)
         tally.collect(group);
     }
     tally
+}
+
+/// Below rules 8 each of these commands takes an epoch, and the charter refuses none.
+#[test]
+fn a_group_with_rules_7_invites_no_more_long_commands_than_it_serves_in_time() {
+    let config = Group::config(4).with_election_timeout(Span::secs(1)).with_upgrades(Policy::Keep);
+    let group = &mut group_from(config, 100, 1);
+    group.client_link.latency = Span::millis(20);
+    group.hosts.iter_mut().for_each(|it| it.link.latency = Span::millis(20));
+    let tally = offer(group, &Request::Critical(Command::Unlike("x".repeat(600))), 10, 80);
+    assert!(tally.unknown == 0 && tally.done >= 200, "{tally:?}");
 }
 
 /// The peak is the most that any number of clients gets, if each waits for its answer.
