@@ -312,15 +312,20 @@ pub(crate) const PAYLOAD: usize =
     chosen(option_env!("QUORATE_PAYLOAD"), 2 * SIGNED_DECREE, SIGNED_DECREE, 64 << 10);
 const _: () = assert!(SIGNED_DECREE <= PAYLOAD);
 
-/// The most bytes of a council's state. A liar can make a member store so much of a wrong state. Without an allocator: the fixed fields,
-/// the answers, the seats, the commands of the queue and of the opening, and one report fewer than end an epoch.
-pub(crate) const COUNCIL_STATE: usize = by_backend(
-    256 << 20,
+/// The most bytes of a council's state. A liar can make a member store so much of a wrong state. Without an allocator, 64 of them are for
+/// what a raise of the rules adds.
+pub(crate) const COUNCIL_STATE: usize =
+    by_backend(256 << 20, council_state((BOARD.batch - 1) / 2) + 64);
+
+/// The bytes of a council's state on a board, if its opening has so many commands: the fixed fields, the answers, the seats, the commands
+/// of the queue and of the opening, and one report fewer than end an epoch.
+#[expect(clippy::arithmetic_side_effects, reason = "only constants use it")]
+const fn council_state(commands: usize) -> usize {
     512 + 42 * SESSIONS
         + 48 * MEMBERS
-        + (REQUESTS + BOARD.batch / 2) * (COMMAND + 22)
-        + (MEMBERS - 1 - (MEMBERS - 1) / 3) * REPORT,
-);
+        + (REQUESTS + commands) * (COMMAND + 22)
+        + (MEMBERS - 1 - (MEMBERS - 1) / 3) * REPORT
+}
 
 /// The most bytes of a message of a member with Raft alone. The longest are a merge, and the list of the members.
 pub(crate) const RAFT_MESSAGE: usize =
@@ -329,10 +334,13 @@ pub(crate) const RAFT_MESSAGE: usize =
 /// The most bytes of a new-view message: for each member, a checkpoint and four values that all have signed.
 const NEW_VIEW: usize = 32 + PROOF + MEMBERS * (320 + PROOF + 5 * MEMBERS * PROOF);
 
-/// The most bytes of any message that travels in several frames.
+/// The most bytes of any message that travels in several frames. Files and frames name this capacity, so it must never change.
 pub(crate) const MESSAGE: usize = by_backend(
     RAFT_MESSAGE,
-    larger(larger(RAFT_MESSAGE, NEW_VIEW), larger(2 * COUNCIL_STATE, PAYLOAD + PROOF + 128)),
+    larger(
+        larger(RAFT_MESSAGE, NEW_VIEW),
+        larger(2 * council_state(BOARD.batch / 2), PAYLOAD + PROOF + 128),
+    ),
 );
 
 /// Whether collections are inline.

@@ -52,11 +52,17 @@ fn the_longest_report_and_the_largest_state_fit() {
     council::Council::new(config, charter).unwrap().snapshot(&mut state).unwrap();
 
     let opening = COMMANDS * Count::of(&Critical { client: zero(), sequence: 0, command });
-    let answers = MOST.sessions * Count::of(&([0_u64; 2], at.entry, at.stamp, Some(Answer::Noted)));
+    let answer = Count::of(&([0_u64; 2], at.entry, at.stamp, Some(Answer::Noted)));
+    let answers = MOST.sessions * answer;
     let (seats, change, appointment, numbers) =
         (MOST.members * Count::of(&zero::<Seat>()), 4, 13, 12);
     let pending = 4 + crate::group::PENDING * (Count::of(&zero::<Seat>()) + 9 + 4);
-    let bytes = state.0 + opening + answers + seats + change + appointment + numbers + pending;
+    let version = 4;
+    let unlisted = 16;
+    let long_blocks = 4;
+    let raise = answer + Count::of(&Command::Raise(zero()));
+    let of_rules_8 = raise + version + pending + unlisted + long_blocks;
+    let bytes = state.0 + opening + answers + seats + change + appointment + numbers + of_rules_8;
     assert!(bytes <= COUNCIL_STATE && COUNCIL_STATE < bytes + 512, "{bytes} of {COUNCIL_STATE}");
 }
 
