@@ -12,7 +12,7 @@ mod lists;
 pub(crate) mod serde_bytes;
 
 pub(crate) use declare::serde_as_bytes;
-pub(crate) use lists::{decode_length, encode_list};
+pub(crate) use lists::encode_list;
 
 /// Receives encoded bytes in order. After a sink has failed, it is not used again.
 pub trait Sink {
@@ -336,6 +336,7 @@ impl Count {
 }
 
 impl Sink for Count {
+    #[inline]
     fn put(&mut self, bytes: &[u8]) -> Result<(), NoRoom> {
         self.0 = self.0.saturating_add(bytes.len());
         Ok(())

@@ -15,7 +15,7 @@ compile_error!(
      which dependency needs `default-features = false`"
 );
 
-mod blocks;
+mod bytes;
 mod list;
 mod map;
 #[cfg(all(feature = "alloc", target_has_atomic = "ptr"))]
@@ -25,8 +25,10 @@ mod ring;
 mod scratch;
 mod shared;
 mod tree;
+#[cfg(feature = "alloc")]
+mod unhashed;
 
-pub(crate) use blocks::{Blocks, SharedBytes};
+pub(crate) use bytes::SharedBytes;
 pub use list::List;
 pub use map::Map;
 #[cfg(all(feature = "alloc", target_has_atomic = "ptr"))]
@@ -38,6 +40,8 @@ pub(crate) use shared::Shared;
 #[cfg(not(all(feature = "alloc", target_has_atomic = "ptr")))]
 pub(crate) use tree::Tree as Pages;
 pub use tree::Tree;
+#[cfg(feature = "alloc")]
+pub(crate) use unhashed::Unhashed;
 
 /// Without an allocator, gives `work` a stack frame of its own. So its inline collections take no stack during the caller's other calls.
 #[cfg_attr(feature = "alloc", inline(always))]

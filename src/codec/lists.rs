@@ -5,20 +5,24 @@ use crate::bounded::List;
 
 const LONG: u8 = u8::MAX;
 
-#[inline]
+#[cfg_attr(feature = "alloc", inline(always))]
 pub(crate) fn encode_list<T: Codec, S: Sink + ?Sized>(
     items: &[T],
     sink: &mut S,
 ) -> Result<(), NoRoom> {
     match u8::try_from(items.len()) {
         Ok(short) if short < LONG => short.encode(sink)?,
-        _ => (LONG, u32::try_from(items.len()).map_err(|_| NoRoom)?).encode(sink)?,
+        _ => encode_long(items.len(), sink)?,
     }
     T::encode_each(items, sink)
 }
 
+fn encode_long<S: Sink + ?Sized>(length: usize, sink: &mut S) -> Result<(), NoRoom> {
+    (LONG, u32::try_from(length).map_err(|_| NoRoom)?).encode(sink)
+}
+
 #[inline]
-pub(crate) fn decode_length(bytes: &mut &[u8]) -> Result<usize, Malformed> {
+fn decode_length(bytes: &mut &[u8]) -> Result<usize, Malformed> {
     match u8::decode(bytes)? {
         LONG => Some(u32::decode(bytes)? as usize).filter(|it| *it >= LONG.into()).ok_or(Malformed),
         short => Ok(short.into()),
@@ -38,12 +42,12 @@ impl<T: Codec, const N: usize> Codec for List<T, N> {
 
 #[cfg(all(feature = "alloc", target_has_atomic = "ptr"))]
 impl<const N: usize> Codec for crate::bounded::SharedBytes<N> {
-    #[inline]
+    #[inline(always)]
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         encode_list(self, sink)
     }
 
-    #[inline]
+    #[inline(always)]
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         let length = decode_length(bytes)?;
         Self::copy_of(super::take(bytes, length)?).ok_or(Malformed)

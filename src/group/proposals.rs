@@ -71,9 +71,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     /// The first entry that a report shows of those from `first` to `last`, and whether it leaves out those that end no proposal.
+    /// It does so whenever it may, because each point costs the hash of a [block](super::digests).
     pub(super) fn reported_from(&self, first: Index, last: Index) -> (Index, bool) {
         let window = self.window();
-        if last.above(first) <= window as u64 || !self.counts_proposals() {
+        if !self.counts_proposals() {
             return (first.max(Index::new(last.number().saturating_sub(window as u64))), false);
         }
         let mut ends = (first.number()..last.number())

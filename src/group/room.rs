@@ -6,6 +6,9 @@ use crate::limits::Limits;
 use crate::raft::RESERVED;
 use crate::state_machine::StateMachine;
 
+/// A log of so many entries has room for many more openings than it has runs.
+const AMPLE: usize = 1 << 16;
+
 /// The entries that no leader may use: those for openings, and one that Raft keeps free for each run.
 const fn reserved(limits: &Limits) -> usize {
     limits.runs.saturating_add(limits.batch.saturating_mul(RESERVED))
@@ -76,11 +79,12 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         log.runs().len() >= runs.saturating_mul(self.eighths(fill)) / 8
     }
 
-    /// Whether the state that this member reports will shorten a lengthened log, so that a second checkpoint would only write a large
-    /// state again. A liar can then keep the state from being certified. That uses up runs, so it ends long before the room for openings does.
+    /// Whether the state that this member reports will shorten an ample log, so that a second checkpoint would only write the state
+    /// and the later entries again. A liar can then keep the state from being certified. That uses up runs, so it ends long before the room for openings does.
     pub(super) fn expects_compaction(&self) -> bool {
         let opening = self.opening();
-        self.replica.raft().is_lengthened()
+        let raft = self.replica.raft();
+        (raft.is_lengthened() || raft.usual_entries() >= AMPLE)
             && opening.is_checkpoint
             && self.snapshots.stored().is_some_and(|it| it.is_at(&opening.end))
             && !self.uses_runs(Fill::Long)

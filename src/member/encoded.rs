@@ -18,8 +18,8 @@ use super::Stop;
 use super::config::FIRST_RULES;
 use super::effects::Effects;
 use super::requests::Unfit;
-use crate::bounded::{Blocks, List, SharedBytes};
-use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, decode_all, decode_length, digest};
+use crate::bounded::{List, SharedBytes};
+use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, decode_all, digest};
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Index, Members};
 use crate::limits::{DOCUMENT, IS_INLINE, LONG_COMMAND};
@@ -60,36 +60,55 @@ impl Command {
     /// Takes the place of bytes that are no command. It uses the client's number, and has no effect in any release.
     pub(super) const NOTHING: Self =
         Self::Piece { of: 0, offset: u32::MAX, is_last: false, bytes: List::new() };
+}
 
-    /// As [`Codec::decode`], for one of many commands in the same bytes.
-    #[inline]
-    pub(super) fn decode_in(bytes: &mut &[u8], blocks: &mut Blocks) -> Result<Self, Malformed> {
-        match bytes.split_first() {
-            Some((0, rest)) if !IS_INLINE => {
-                *bytes = rest;
-                decode_shared(bytes, blocks).map(Self::Whole)
-            }
-            _ => Self::decode(bytes),
+impl Codec for Command {
+    #[cfg_attr(feature = "alloc", inline(always))]
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        match self {
+            Self::Whole(bytes) => 0_u8.encode(sink).and_then(|()| bytes.encode(sink)),
+            _ => self.encode_rare(sink),
+        }
+    }
+
+    #[cfg_attr(feature = "alloc", inline(always))]
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        match u8::decode(bytes)? {
+            0 => SharedCommand::decode(bytes).map(Self::Whole),
+            kind => Self::decode_rare(kind, bytes),
         }
     }
 }
 
-/// Decodes one of many client's commands in the same bytes.
-#[inline]
-pub(super) fn decode_shared(
-    bytes: &mut &[u8],
-    blocks: &mut Blocks,
-) -> Result<SharedCommand, Malformed> {
-    let length = decode_length(bytes)?;
-    blocks.take(bytes, length).ok_or(Malformed)
-}
+/// Nearly all commands are whole, so only that case is inlined.
+impl Command {
+    #[cold]
+    fn encode_rare<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        match self {
+            Self::Whole(_) => Err(NoRoom),
+            Self::Piece { of, offset, is_last, bytes } => {
+                (1_u8, *of, *offset, *is_last).encode(sink)?;
+                bytes.encode(sink)
+            }
+            Self::Due => 2_u8.encode(sink),
+            Self::Raise(to) => (3_u8, *to).encode(sink),
+        }
+    }
 
-crate::impl_codec!(enum Command {
-    0 => Whole(bytes),
-    1 => Piece { of, offset, is_last, bytes },
-    2 => Due,
-    3 => Raise(to),
-});
+    #[cfg_attr(feature = "alloc", cold)]
+    #[cfg_attr(not(feature = "alloc"), inline(always))]
+    fn decode_rare(kind: u8, bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        match kind {
+            1 => {
+                let (of, offset, is_last) = Codec::decode(bytes)?;
+                Ok(Self::Piece { of, offset, is_last, bytes: Codec::decode(bytes)? })
+            }
+            2 => Ok(Self::Due),
+            3 => Codec::decode(bytes).map(Self::Raise),
+            _ => Err(Malformed),
+        }
+    }
+}
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Encoded<S: StateMachine> {

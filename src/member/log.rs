@@ -5,7 +5,7 @@ use super::encoded::{Command, Encoded};
 use super::mode::{Context, Own};
 use super::records::{Kind, Records};
 use super::{ConfigError, State};
-use crate::bounded::{Blocks, List};
+use crate::bounded::List;
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc;
 use crate::id::{Index, Members, Slot};
@@ -114,6 +114,8 @@ pub(super) fn perform<S: State>(
     match output {
         Output::Persist { receipt, write: Write::Rebase { .. } } => {
             cx.journal.written.log = Some(receipt);
+            #[cfg(feature = "alloc")]
+            cx.journal.note_compaction();
             cx.record(Kind::LogImage, encoding!(()));
             replica.image().for_each(|it| persist(replica, it, cx));
         }
@@ -166,10 +168,8 @@ pub(super) fn decode_entries(bytes: &[u8]) -> Result<Entries, Malformed> {
 }
 
 fn read_entries(mut bytes: &[u8], entries: &mut Entries) -> Result<(), Malformed> {
-    let mut blocks = Blocks::default();
     while !bytes.is_empty() {
-        let entry = Entry::decode_with(&mut bytes, |it| Command::decode_in(it, &mut blocks))?;
-        entries.push(entry).map_err(|_| Malformed)?;
+        entries.push(Entry::decode(&mut bytes)?).map_err(|_| Malformed)?;
     }
     Ok(())
 }

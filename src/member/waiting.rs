@@ -18,7 +18,9 @@ use super::wall_clock::WallClockWatch;
 use super::{Mode, State};
 use crate::bounded::{List, Ring};
 use crate::id::{ClientId, Index};
-use crate::limits::{COMMAND, IS_INLINE, LOG_ENTRIES, Limit, MAY_PROPOSE, MOST, PROPOSALS, by_backend};
+use crate::limits::{
+    COMMAND, IS_INLINE, LOG_ENTRIES, Limit, MAY_PROPOSE, MOST, PROPOSALS, by_backend,
+};
 use crate::machine::Refused;
 use crate::pace::Window;
 use crate::replica::{self, Outcome, Replica, Request, client_behind};

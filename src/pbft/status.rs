@@ -98,6 +98,7 @@ impl Pbft {
     }
 
     /// Whether this member waits for a message of another one.
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn lacks_something(&self) -> bool {
         let is_proposed = |it: &window::Instance| it.proposal.is_some();
         !self.is_active()
@@ -109,6 +110,7 @@ impl Pbft {
             || self.checkpoints.iter().any(|it| it.0 == self.config.me)
     }
 
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn progress(&self) -> Progress {
         let after = self.committed.min(self.prepared);
         Progress {
@@ -125,6 +127,7 @@ impl Pbft {
     }
 
     /// Sets the time of the next status by what a step has changed.
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn plan_status(&mut self, before: &Progress) {
         let after = self.progress();
         if after == *before {
@@ -149,6 +152,7 @@ impl Pbft {
         self.heard.iter().any(|it| it.from == from && Message::Status(it.status) == *message)
     }
 
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn status(&self) -> Status {
         let here = self.view_changes.iter().filter(|it| it.1.view == self.view).map(|it| it.0);
         let changes = if self.is_active() { self.begun_by } else { here.collect() };

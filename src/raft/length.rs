@@ -6,14 +6,16 @@ use super::Raft;
 #[cfg(feature = "alloc")]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Length {
-    pub(super) usual: usize,
-    pub(super) most: usize,
+    usual: u32,
+    most: u32,
 }
 
-/// Adds nothing, because recordings contain the hashes of machines.
 #[cfg(feature = "alloc")]
-impl core::hash::Hash for Length {
-    fn hash<H: core::hash::Hasher>(&self, _: &mut H) {}
+impl Length {
+    pub(super) fn new(usual: usize, most: usize) -> Self {
+        let narrow = |it: usize| it.try_into().unwrap_or(u32::MAX);
+        Self { usual: narrow(usual), most: narrow(most) }
+    }
 }
 
 impl Raft {
@@ -21,7 +23,7 @@ impl Raft {
     #[inline(always)]
     pub(crate) const fn usual_entries(&self) -> usize {
         #[cfg(feature = "alloc")]
-        return self.length.usual;
+        return self.length.0.usual as usize;
         #[cfg(not(feature = "alloc"))]
         self.config.limits.entries
     }
@@ -30,7 +32,7 @@ impl Raft {
     #[inline(always)]
     pub(crate) const fn most_entries(&self) -> usize {
         #[cfg(feature = "alloc")]
-        return self.length.most;
+        return self.length.0.most as usize;
         #[cfg(not(feature = "alloc"))]
         self.config.limits.entries
     }
@@ -42,7 +44,6 @@ impl Raft {
 
     #[cfg(feature = "alloc")]
     pub(crate) fn set_length(&mut self, usual: usize, most: usize) {
-        self.length =
-            Length { usual: usual.clamp(self.config.limits.entries.min(most), most), most };
+        self.length.0 = Length::new(usual.clamp(self.config.limits.entries.min(most), most), most);
     }
 }

@@ -147,7 +147,7 @@ pub struct Raft {
     vote: Option<Slot>,
     log: Log,
     #[cfg(feature = "alloc")]
-    length: length::Length,
+    length: crate::bounded::Unhashed<length::Length>,
     commit: Index,
     role: Role,
     /// The election timer. When it expires, a follower or candidate starts an election, and a leader checks
@@ -196,7 +196,10 @@ impl Raft {
             vote: None,
             log: Log::new(EntryId::ZERO, Configuration::of(config.voters)),
             #[cfg(feature = "alloc")]
-            length: length::Length { usual: config.limits.entries, most: config.limits.entries },
+            length: crate::bounded::Unhashed(length::Length::new(
+                config.limits.entries,
+                config.limits.entries,
+            )),
             commit: Index::ZERO,
             role: Role::Follower(Following::no_leader()),
             election_timer: None,

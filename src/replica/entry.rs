@@ -121,18 +121,8 @@ impl<C: Codec> Codec for Entry<C> {
         }
     }
 
+    #[cfg_attr(feature = "alloc", inline(always))]
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        Self::decode_with(bytes, C::decode)
-    }
-}
-
-impl<C: Codec> Entry<C> {
-    /// Decodes an entry, and a client's command in it with this function.
-    #[inline(always)]
-    pub(crate) fn decode_with(
-        bytes: &mut &[u8],
-        command: impl FnOnce(&mut &[u8]) -> Result<C, Malformed>,
-    ) -> Result<Self, Malformed> {
         let stamp = Stamp::decode(bytes)?;
         let body = match u8::decode(bytes)? {
             0 => Body::Barrier,
@@ -141,7 +131,7 @@ impl<C: Codec> Entry<C> {
             3 => Body::Request(Request::Command {
                 client: ClientId::decode(bytes)?,
                 sequence: u64::decode(bytes)?,
-                command: command(bytes)?,
+                command: C::decode(bytes)?,
             }),
             4 => Body::Due(C::decode(bytes)?),
             5 => Body::Roster(roster::Command::decode(bytes)?),
@@ -178,17 +168,17 @@ impl<C: Hash> Hash for SizedEntry<C> {
 /// Comparisons and hashes ignore it.
 #[cfg(feature = "alloc")]
 #[derive(Clone, Debug)]
-struct Retired<C>(Ring<SizedEntry<C>, { limits::LOG_ENTRIES }>);
+struct Retired<C>(Option<alloc::boxed::Box<Ring<SizedEntry<C>, { limits::LOG_ENTRIES }>>>);
 
 #[cfg(feature = "alloc")]
 impl<C> Retired<C> {
     /// Frees more entries than a step appends.
     #[cold]
     fn free_some(&mut self) {
-        self.0.drop_front(const { 4 * limits::MOST.batch });
-        if self.0.is_empty() {
-            self.0 = Ring::new();
-        }
+        self.0.take_if(|it| {
+            it.drop_front(const { 4 * limits::MOST.batch });
+            it.is_empty()
+        });
     }
 }
 
@@ -222,7 +212,7 @@ impl<C> Window<C> {
             start,
             entries: Ring::new(),
             #[cfg(feature = "alloc")]
-            retired: Retired(Ring::new()),
+            retired: Retired(None),
         }
     }
 
@@ -325,14 +315,14 @@ impl<C> Window<C> {
     fn retire(&mut self, gone: usize) {
         let mut former = core::mem::take(&mut self.entries);
         former.move_from(gone, &mut self.entries);
-        self.retired = Retired(former);
+        self.retired = Retired(Some(former.into()));
     }
 
     /// Frees some of the retired entries. Call this in each step.
     #[cfg(feature = "alloc")]
     #[inline(always)]
     pub(super) fn free_some(&mut self) {
-        if !self.retired.0.is_empty() {
+        if self.retired.0.is_some() {
             self.retired.free_some();
         }
     }

@@ -8,35 +8,29 @@
 //!    So the memory of the log stays in proportion to the state.
 
 use super::Replica;
+use crate::bounded::Unhashed;
 use crate::id::Index;
 use crate::limits::{LOG_ENTRIES, MOST};
 use crate::raft::Raft;
 use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
-use core::hash::{Hash, Hasher};
+use core::num::NonZeroU64;
 
 /// The bytes of a snapshot for which the log may have one entry.
 const EACH_ENTRY: usize = MOST.snapshot / LOG_ENTRIES;
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+/// The first entry after which this replica has seen its state with rules 8.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Length {
-    /// The first entry after which this replica has seen its state with rules 8.
-    allowed_from: Option<Index>,
-    /// Whether every state counts as large.
-    is_scaled_down: bool,
-}
-
-/// Adds nothing, so that equal replicas have equal hashes with and without an allocator.
-impl Hash for Length {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
+    allowed_from: Unhashed<Option<NonZeroU64>>,
 }
 
 impl Length {
     /// Call this after each applied entry.
     #[inline(always)]
     pub(super) fn note_rules(&mut self, state: &impl StateMachine, at: Index) {
-        if self.allowed_from.is_none() && state.rules_number() >= Some(RulesNumber::EIGHTH) {
-            self.allowed_from = Some(at);
+        if self.allowed_from.0.is_none() && state.rules_number() >= Some(RulesNumber::EIGHTH) {
+            self.allowed_from.0 = NonZeroU64::new(at.number().max(1));
         }
     }
 }
@@ -52,17 +46,17 @@ pub(super) fn lengthened_for_witness(mut raft: Raft) -> Raft {
 impl<S: StateMachine> Replica<S> {
     /// Treats every state as large, so that short simulations reach what large states do.
     pub(crate) const fn scale_down(&mut self) {
-        self.length.is_scaled_down = true;
+        self.is_scaled_down.0 = true;
     }
 
     /// Whether a step may encode or write so many bytes of a state.
     pub(crate) const fn is_small(&self, bytes: u64) -> bool {
-        bytes < super::size::SMALL as u64 && !self.length.is_scaled_down
+        bytes < super::size::SMALL as u64 && !self.is_scaled_down.0
     }
 
     /// Call this after the state was replaced.
     pub(super) fn follow_restored_state(&mut self) {
-        self.length.allowed_from = None;
+        self.length.allowed_from.0 = None;
         self.length.note_rules(&self.state, self.applied.entry.index);
         self.follow_stored_snapshot();
     }
@@ -72,12 +66,13 @@ impl<S: StateMachine> Replica<S> {
         let Some(snapshot) = self.raft.snapshot() else { return };
         let entries = self.raft.config().limits.entries;
         let (each, most) = match entries {
-            _ if self.length.is_scaled_down => (4, entries.saturating_mul(4)),
+            _ if self.is_scaled_down.0 => (4, entries.saturating_mul(4)),
             // A lower limit is the user's choice.
             _ if entries < MOST.entries || self.state.is_detached() => return,
             _ => (EACH_ENTRY, LOG_ENTRIES),
         };
-        if self.length.allowed_from.is_some_and(|it| it <= snapshot.boundary.index) {
+        if self.length.allowed_from.0.is_some_and(|it| it.get() <= snapshot.boundary.index.number())
+        {
             self.raft.set_length((snapshot.size as usize).checked_div(each).unwrap_or(0), most);
         }
     }

@@ -240,6 +240,9 @@ pub struct Replica<S: StateMachine> {
     encoder: large::Encoder,
     #[cfg(feature = "alloc")]
     length: length::Length,
+    /// Whether every state counts as large.
+    #[cfg(feature = "alloc")]
+    is_scaled_down: crate::bounded::Unhashed<bool>,
     size: size::Size,
     /// Followers that refuse this leader's newest entries because of their timestamps.
     refused_by: Members,
@@ -310,6 +313,8 @@ impl<S: StateMachine> Replica<S> {
             encoder: large::Encoder::Step,
             #[cfg(feature = "alloc")]
             length: length::Length::default(),
+            #[cfg(feature = "alloc")]
+            is_scaled_down: crate::bounded::Unhashed(false),
             size: size::Size::UNKNOWN,
             refused_by: Members::NONE,
             evicted_in_step: false,

@@ -40,6 +40,18 @@ impl Journal {
         self.draft.map(|it| it.snapshot)
     }
 
+    /// The log has become shorter, so an image may pay now.
+    pub(in crate::member) const fn note_compaction(&mut self) {
+        self.shortest = 0;
+    }
+
+    /// An image that keeps most of a file would only write it twice.
+    #[cold]
+    fn postpone_image<S: StateMachine>(&mut self, replica: &Replica<S>) {
+        let kept: usize = replica.bytes_in_image().try_into().unwrap_or(usize::MAX);
+        self.shortest = kept.saturating_mul(3);
+    }
+
     fn swap_files(&mut self, draft: &mut Draft) {
         swap(&mut self.file, &mut draft.file);
         swap(&mut self.length, &mut draft.length);
@@ -62,18 +74,14 @@ impl Context<'_> {
     }
 
     /// Call this after the last record of a step. Returns whether the draft has its whole snapshot, and [must end](Self::end_draft).
-    #[inline]
+    #[inline(always)]
     pub(in crate::member) fn prepare_image<S: StateMachine>(
         &mut self,
         replica: &Replica<S>,
     ) -> bool {
         let it = &mut *self.journal;
-        if it.length.saturating_add(USUAL) >= it.longest && it.is_open {
-            // An image that keeps most of a long file would only write it twice.
-            let kept = replica.bytes_in_image();
-            let kept =
-                if replica.is_small(kept) { 0 } else { kept.try_into().unwrap_or(usize::MAX) };
-            it.shortest = kept.saturating_mul(3);
+        if it.length.saturating_add(USUAL) >= it.longest.max(it.shortest) && it.is_open {
+            it.postpone_image(replica);
         }
         it.draft.is_some() && self.write_slice(replica)
     }

@@ -1,11 +1,10 @@
 //! How a leader takes proposals: in their order, and each once. It keeps nothing about a proposer beside the requests themselves.
 
 use super::{Lack, Message, Offer};
-use crate::bounded::Blocks;
 use crate::codec::{Codec, Malformed};
 use crate::id::{Index, Slot};
 use crate::member::Mode;
-use crate::member::encoded::{Command, SharedCommand, decode_shared};
+use crate::member::encoded::{Command, SharedCommand};
 use crate::member::growth::Room;
 use crate::member::mode::Context;
 use crate::member::requests::{Caller, Unfit};
@@ -37,9 +36,8 @@ pub(in crate::member) fn hear(
     }
     let mut number = offer.first;
     let longest = cx.own.config.longest_command();
-    let mut blocks = Blocks::default();
     while !bytes.is_empty() {
-        let command = decode_shared(&mut bytes, &mut blocks)?;
+        let command = SharedCommand::decode(&mut bytes)?;
         if command.len() > longest {
             return Err(Malformed);
         }

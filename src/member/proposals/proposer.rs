@@ -2,10 +2,10 @@
 
 use super::queue::Queue;
 use super::{Lack, Message, Offer, leader};
-use crate::bounded::Blocks;
+use crate::codec::Codec;
 use crate::id::{ClientId, EntryId, Index, Slot, Term};
 use crate::member::client::{Outcome, Refusal};
-use crate::member::encoded::{Encoded, decode_shared};
+use crate::member::encoded::{Encoded, SharedCommand};
 use crate::member::mode::{Context, Own, ResponseOf};
 use crate::member::{Mode, Output, State, Status};
 use crate::pace::{Retry, Window};
@@ -191,12 +191,12 @@ impl Proposer {
         let Some(expected) = leader::next_expected(mode, offer, cx) else { return };
         self.next = expected;
         let mut bytes = self.queue.bytes(self.next, self.queue.end());
-        let mut blocks = Blocks::default();
         let room = cx.waiting.room_for_own(offer.session);
         let is_checked = !cx.may_use_half(mode.replica(), room);
         let end = self.next.saturating_add(room as u64);
         while self.next < end
-            && let Ok(command) = decode_shared(&mut bytes, &mut blocks)
+            && !bytes.is_empty()
+            && let Ok(command) = SharedCommand::decode(&mut bytes)
             && leader::take(mode, (offer, self.next), Some(command), is_checked, cx)
         {
             self.last_offered = self.last_offered.max(self.next);

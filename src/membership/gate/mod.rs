@@ -216,7 +216,7 @@ impl Gate {
     }
 
     /// Learns from the replica whether the group exists. Call it after the replica's steps.
-    #[cfg_attr(feature = "alloc", inline)]
+    #[cfg_attr(feature = "alloc", inline(always))]
     pub fn follow<S: StateMachine, A>(
         &mut self,
         now: Instant,

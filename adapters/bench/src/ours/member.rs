@@ -12,6 +12,9 @@ use quorate::member::{Raft, Receipt, Start};
 use quorate::time::{Instant, Now};
 use quorate::{Machine, Outbox};
 
+/// The room of a file. A disk does not copy a file that grows.
+const FILE: usize = 32 << 20;
+
 /// Commits in a group of [`Raft`] members, after `grown` others.
 pub(super) fn run(shape: Shape, grown: u64, units: u64) -> Measured {
     let config = Config::new(GroupId::new(1), (0..shape.nodes).map(|it| Node::new(node(it))));
@@ -94,6 +97,7 @@ impl Outbox<Output> for Host<'_> {
         self.perform(&output);
     }
 
+    #[inline(always)]
     fn perform(&mut self, output: &Output) -> bool {
         match output {
             Output::Send { to, bytes } => {
@@ -127,7 +131,7 @@ impl<M: Mode<State = Tally>> Group<M> {
     fn new(starts: impl Iterator<Item = Start<Tally, M::Keys>>) -> Self {
         let computer = |start| Computer {
             member: Member::recover(Now::mono(0), start, [&[], &[]]).expect("the files are empty"),
-            files: Default::default(),
+            files: [0; 2].map(|_| Vec::with_capacity(FILE)),
             sync: None,
         };
         Self {
