@@ -158,6 +158,9 @@ impl Window {
         }
         // A link that loses without a queue is noisy, and fewer bytes would not help.
         self.is_congested |= !self.is_clear;
-        self.timed = u64::MAX;
+        // The timed message may be lost too. But without a first round trip no queue shows, so one that is too long is better than none.
+        if self.shortest != Self::NEW.shortest {
+            self.timed = u64::MAX;
+        }
     }
 }
