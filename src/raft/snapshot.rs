@@ -110,10 +110,13 @@ impl Raft {
         self.answering(|peer| peer.sending.is_some_and(|it| it.offset() >= least)) != Members::NONE
     }
 
-    /// Whether this follower is sent a snapshot, and has replied to no chunk yet: neither of this snapshot nor of one that it has replaced.
+    /// Whether a part of a snapshot is still to be sent to this follower, and it has replied to no chunk yet: neither of this snapshot nor of
+    /// one that it has replaced.
     pub(crate) fn begins_transfer(&self, to: Slot) -> bool {
         let Role::Leader(leading) = &self.role else { return false };
-        leading.peers.get(to.position()).is_some_and(|it| it.sending.is_some() && !it.is_receiving)
+        let size = self.snapshot.map_or(0, |it| it.size);
+        let lacks_part = |peer: &Progress| peer.sending.is_some_and(|it| it.sent < size);
+        leading.peers.get(to.position()).is_some_and(|it| lacks_part(it) && !it.is_receiving)
     }
 
     /// The followers that still reply, and have not been sent all entries up to this one. A snapshot there would make them begin again.

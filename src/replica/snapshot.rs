@@ -189,6 +189,7 @@ impl<S: StateMachine> Replica<S> {
 
     /// A follower begins to receive the snapshot. If many entries follow that, the leader takes a new one. So most of the log is free for the
     /// entries that come during the transfer. It does so only once, because as many entries may come in each round trip.
+    /// And not if the whole snapshot is under way, because the follower installs that anyway.
     pub(super) fn renew_snapshot<X: Outbox<Output> + ?Sized>(&mut self, to: Slot, out: &mut X) {
         let after = self.applied.entry.index.above(self.raft.log().start().index);
         let is_old = after > self.raft.usual_entries() as u64 / 8;
