@@ -6,7 +6,7 @@
 //! | the answer to the probe | the member retransmits |
 //! |---|---|
 //! | comes so soon that the first copies had arrived before the status left | at once |
-//! | comes later | if the next status shows the same lack |
+//! | comes later | if the next status shows the same lack, and no vote that was sent after the probe |
 //! | does not come for [`MOST_PROBES`] probes | anyway |
 //!
 //! A [fast](Speed::Fast) way has no queue, so what is missing there is lost. The member retransmits without a wait, and sends the probe behind
@@ -52,6 +52,8 @@ pub(super) struct Way {
     probes: u8,
     /// Whether a probe was answered since the last status.
     is_clear: bool,
+    /// The last position for which this member had sent a vote before the last probe. Its answer says nothing of later ones.
+    probed: Index,
     /// Whether the host is to send a probe.
     owes_probe: bool,
     /// The position after which the next burst begins, if that waits for the answer to a probe.
@@ -66,6 +68,7 @@ impl Way {
             speed: Speed::Unknown,
             probes: 0,
             is_clear: false,
+            probed: Index::ZERO,
             owes_probe: false,
             next_burst: None,
         }
@@ -77,6 +80,10 @@ impl Way {
     }
 }
 
+fn is_vote_after(index: Index, output: &Output) -> bool {
+    matches!(output, Output::Send { message: Message::Vote(it), .. } if it.index > index)
+}
+
 impl Pbft {
     /// The host sends the [probes](Self::take_probe) of this member from now on.
     pub(crate) const fn ask_first(&mut self) {
@@ -85,7 +92,11 @@ impl Pbft {
 
     /// Whether the host must send a probe to this member now.
     pub(crate) fn take_probe(&mut self, to: Slot) -> bool {
-        self.way_to(to).is_some_and(|it| core::mem::take(&mut it.owes_probe))
+        let voted = self.announced.voted;
+        let Some(way) = self.way_to(to).filter(|it| it.owes_probe) else { return false };
+        way.owes_probe = false;
+        way.probed = voted;
+        true
     }
 
     /// A member has answered the probe that was sent at this time.
@@ -133,13 +144,19 @@ impl Pbft {
         is_first: bool,
         send: &mut dyn FnMut(Output),
     ) -> Result<(), Ignored> {
+        let probed = self.way_to(from).ok_or(Ignored::NoRoom)?.probed;
         let mut is_lacking = false;
-        self.copy_for(from, &mut |_| is_lacking = true);
-        self.copy_votes(from, Index::ZERO, &mut |_| is_lacking = true);
+        let mut is_same_lack = false;
+        let mut note = |it: Output| {
+            is_lacking = true;
+            is_same_lack |= !is_vote_after(probed, &it);
+        };
+        self.copy_for(from, &mut note);
+        self.copy_votes(from, Index::ZERO, &mut note);
         let now = self.now;
         let most_probes = if self.asks_first { MOST_PROBES } else { 0 };
         let way = self.way_to(from).ok_or(Ignored::NoRoom)?;
-        let is_clear = core::mem::take(&mut way.is_clear);
+        let is_clear = core::mem::take(&mut way.is_clear) && is_same_lack;
         if !is_lacking {
             if way.speed != Speed::Slow && way.probes < most_probes && way.retry.take_due(now) {
                 way.retry.end_back_off();
@@ -167,7 +184,13 @@ impl Pbft {
             way.probe();
         }
         self.pace.set_fast(now, self.has_fast_ways(), &self.config);
-        if has_asked || is_fast {
+        if is_clear {
+            self.send_copies(from, &mut |it| {
+                if !is_vote_after(probed, &it) {
+                    send(it);
+                }
+            });
+        } else if has_asked || is_fast {
             self.send_copies(from, send);
         }
         Ok(())
