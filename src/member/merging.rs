@@ -393,7 +393,7 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
     fn is_outdated(&self) -> bool {
         self.inner.is_outdated()
     }
-    fn invite(&mut self, from: Caller, cx: &Context<'_>) -> bool {
+    fn invite(&mut self, from: Caller, cx: &mut Context<'_>) -> bool {
         self.inner.invite(from, cx)
     }
     fn take_signed(&mut self, from: Caller, bytes: &[u8], cx: &mut Context<'_>) {

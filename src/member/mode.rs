@@ -107,8 +107,8 @@ pub(super) trait Drive<S: State, K>: Sized + BackUp<K> {
     fn remove(&mut self, node: NodeId, successor: Option<NodeId>) -> Result<(), Refused>;
     /// Answers a client that follows the members of a hybrid group.
     fn serve_end(&self, _: Caller, _: NeedEnd, _: &mut Context<'_>) {}
-    /// Whether there is room for a client's critical command.
-    fn invite(&mut self, _: Caller, _: &Context<'_>) -> bool {
+    /// Whether there is room for a client's critical command. If not, the mode answers the client.
+    fn invite(&mut self, _: Caller, _: &mut Context<'_>) -> bool {
         true
     }
     /// Handles a client's signed request.

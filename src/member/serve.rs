@@ -32,9 +32,7 @@ pub(super) fn serve(
             let (_, need): (u8, _) = decode_all(bytes)?;
             mode.serve_end(from, need, cx);
         }
-        (Ask::Ticket, ..) if bytes == WITH_ROOM && !mode.invite(from, cx) => {
-            cx.reply(from, Reply::Crowded);
-        }
+        (Ask::Ticket, ..) if bytes == WITH_ROOM && !mode.invite(from, cx) => {}
         (Ask::Ticket, ..) => {
             let reply = Reply::Ticket { ticket: tickets.issue(), is_degraded: mode.is_degraded() };
             match mode.member_list(cx.own).filter(|_| bytes == WITH_MEMBERS) {

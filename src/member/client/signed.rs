@@ -2,6 +2,7 @@
 //!
 //! A client that `f + 1` members have called crowded asks for room before it signs a command, until `f + 1` have some. One of them is correct,
 //! so liars neither hold a client back nor let it in. After half of its time it gives up, because the command needs the other half.
+//! A member that offers room only later, or never, counts as crowded too.
 //! A command that the charter has refused as [full](crate::group::Answer::Full) has no effect, so the client asks for room and signs it again.
 
 mod queries;
@@ -262,6 +263,9 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
                     self.is_numbered = false;
                     self.end(Outcome::Unknown, cx);
                 } else {
+                    if let Awaits::Room(given) = round.awaits {
+                        self.crowded = Members::first(cx.own.config.contacts.len()).minus(given);
+                    }
                     self.end(Outcome::Refused(Refusal::Unavailable), cx);
                 }
             }
@@ -299,6 +303,10 @@ impl<R: Codec + Clone + Eq + 'static, K: Keys> Signing<R, K> {
             }
             (Reply::Ticket { .. } | Reply::Room, _, Awaits::Room(given)) => {
                 *given = given.with(from);
+                if matches!(reply, Reply::Room) {
+                    // The client has stood in that member's line.
+                    self.crowded = self.crowded.with(from);
+                }
                 if given.len() > quorum::liars(contacts.len()) {
                     // The command follows the question for the number at once.
                     self.crowded = if self.is_numbered { self.crowded } else { Members::NONE };

@@ -1,7 +1,7 @@
 //! Takes signed requests to the council, and answers their clients.
 
 use super::council::Surroundings;
-use super::intake::{Intake, Load};
+use super::intake::{Intake, Load, Place};
 use super::keyring::Checked;
 use super::roll_call::Attendance;
 use super::upgrade::objection;
@@ -179,9 +179,13 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         self.intake(cx).is_crowded(load)
     }
 
-    pub(super) fn invite_client(&mut self, from: Caller, cx: &Context<'_>) -> bool {
+    pub(super) fn invite_client(&mut self, from: Caller, cx: &mut Context<'_>) -> bool {
         let load = self.load();
-        self.intake(cx).ask(from, load)
+        let place = self.intake(cx).ask(from, load);
+        if place == Place::Outside {
+            cx.reply(from, Reply::Crowded);
+        }
+        place == Place::Invited
     }
 
     /// Tells the clients that have found no room, as far as there is some now.
@@ -231,7 +235,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             None => {}
         }
         if self.host.callers.all.get(&client).is_none_or(|it| it.1 != request.name) {
-            if self.is_crowded(cx) {
+            // Otherwise its next command would pass the line.
+            if self.is_crowded(cx) || self.intake(cx).has_line() {
                 cx.reply(from, Reply::Crowded);
             }
             self.intake(cx).note_arrival();

@@ -320,7 +320,7 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
         self.generations.is_outdated
     }
 
-    fn invite(&mut self, from: Caller, cx: &Context<'_>) -> bool {
+    fn invite(&mut self, from: Caller, cx: &mut Context<'_>) -> bool {
         self.invite_client(from, cx)
     }
 
