@@ -19,7 +19,7 @@ use super::{Bytes, Output, Receipt};
 use crate::codec::{NoRoom, Sink};
 use crate::limits::{FRAME, by_backend};
 use crate::rules::RulesNumber;
-use crate::time::Instant;
+use crate::time::{Instant, Span};
 use crate::{pbft, raft};
 use core::mem::take;
 
@@ -76,6 +76,8 @@ pub(super) struct Journal {
     /// Whether the last seal of this start is written, and not durable yet.
     is_closing: bool,
     syncing: Option<Sync>,
+    #[cfg(feature = "alloc")]
+    sync_time: Span,
     /// For the next sync.
     pub(super) written: Written,
 }
@@ -102,6 +104,8 @@ impl Journal {
             is_open: false,
             is_closing: false,
             syncing: None,
+            #[cfg(feature = "alloc")]
+            sync_time: Span::ZERO,
             written: Written::default(),
         }
     }
@@ -121,6 +125,18 @@ impl Journal {
     /// When the sync that is under way began.
     pub(super) fn syncs_since(&self) -> Option<Instant> {
         self.syncing.as_ref().map(|it| it.began)
+    }
+
+    /// How long the last sync took. A board does not measure that.
+    #[cfg_attr(
+        not(feature = "alloc"),
+        expect(clippy::unused_self, reason = "it has no use for it")
+    )]
+    pub(super) const fn sync_time(&self) -> Span {
+        #[cfg(feature = "alloc")]
+        return self.sync_time;
+        #[cfg(not(feature = "alloc"))]
+        Span::ZERO
     }
 
     /// Whether the next image is due.
@@ -240,6 +256,10 @@ impl Context<'_> {
             |it: &mut Sync| (self.own.run.number, it.number) == (receipt.run, receipt.number);
         let sync = self.journal.syncing.take_if(is_meant)?;
         self.journal.durable = Some(sync.number);
+        #[cfg(feature = "alloc")]
+        {
+            self.journal.sync_time = self.now.mono.since(sync.began);
+        }
         Some(sync)
     }
 

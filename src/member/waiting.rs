@@ -10,7 +10,7 @@
 use super::encoded::{Command, Encoded};
 use super::growth::Trials;
 use super::mode::Context;
-use super::proposals::Lack;
+use super::proposals::Heard;
 use super::reads::Reads;
 use super::requests::{Caller, Reply};
 use super::transfer::Transfer;
@@ -56,7 +56,7 @@ pub(super) struct Waiting {
     pub(super) commits: super::commits::Commits,
     pub(super) reads: Reads,
     /// What a leader has said in this step about this member's proposals.
-    pub(super) lack: List<Lack, { MAY_PROPOSE as usize }>,
+    pub(super) heard: List<Heard, { MAY_PROPOSE as usize }>,
     pub(super) transfer: Option<Transfer>,
     #[cfg(feature = "alloc")]
     pub(super) backup: Option<super::backup::Asked>,
@@ -309,11 +309,13 @@ impl Context<'_> {
         // A heartbeat waits behind only a part of this queue, so it may be twice as long as that of a link.
         let timeout = self.own.config.timeout.times(2);
         let waiting = &mut *self.waiting;
+        // Entries may wait at a follower for the sync of earlier ones, which holds no heartbeat back.
+        let now = waiting.window.discount(self.now.mono, self.journal.sync_time());
         if !waiting.held.is_empty() {
             let count = waiting.logged.iter().take_while(|it| it.0 <= index).count();
-            waiting.window.delivered(self.now.mono, count.saturating_mul(WEIGHT) as u64, timeout);
+            waiting.window.delivered(now, count.saturating_mul(WEIGHT) as u64, timeout);
         }
-        waiting.window.answered(self.now.mono, index.number(), timeout);
+        waiting.window.answered(now, index.number(), timeout);
     }
 
     /// Ends all that the replica has begun. The clients ask the next leader.

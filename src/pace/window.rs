@@ -81,6 +81,17 @@ impl Window {
         self.is_congested
     }
 
+    /// The round trip without a queue. It is very long before the first answer.
+    pub(crate) const fn shortest(&self) -> Span {
+        self.shortest
+    }
+
+    /// The time to give the window for an answer that may have waited so long for something else than a queue.
+    pub(crate) fn discount(&self, now: Instant, wait: Span) -> Instant {
+        let late = now.since(self.timed_at).minus(self.shortest);
+        now.before(late.min(wait))
+    }
+
     /// The most bytes of one message. Nothing can overtake a message, so it takes only a part of the allowed queue.
     #[must_use]
     #[inline]

@@ -1,6 +1,6 @@
 //! How a leader takes proposals: in their order, and each once. It keeps nothing about a proposer beside the requests themselves.
 
-use super::{Lack, Message, Offer};
+use super::{Answer, Heard, Message, Offer};
 use crate::codec::{Codec, Malformed};
 use crate::id::{Index, Slot};
 use crate::member::Mode;
@@ -21,17 +21,17 @@ pub(in crate::member) fn hear(
     let offer = match Message::decode(&mut bytes)? {
         Message::Offer(it) if client_behind(it.session).is_none() => it,
         Message::Offer(_) => return Err(Malformed),
-        Message::Lacks { session, from: number } => {
-            cx.waiting.lack.clear();
+        Message::Answer(answer) => {
+            cx.waiting.heard.clear();
             // A board that makes no proposals has no room.
-            let _ = cx.waiting.lack.push(Lack { leader: from, session, from: number });
+            let _ = cx.waiting.heard.push(Heard { leader: from, answer });
             return Ok(());
         }
     };
     let Some(expected) = next_expected(mode, offer, cx) else { return Ok(()) };
     if expected < offer.first {
-        let answer = Message::Lacks { session: offer.session, from: expected };
-        mode.send_for_proposals(from, encoding!(answer), cx);
+        let answer = Answer { session: offer.session, next: expected, has_gap: true };
+        mode.send_for_proposals(from, encoding!(Message::Answer(answer)), cx);
         return Ok(());
     }
     let mut number = offer.first;
@@ -53,6 +53,10 @@ pub(in crate::member) fn hear(
             }
         }
         number = number.saturating_add(1);
+    }
+    if offer.wants_answer {
+        let answer = Answer { session: offer.session, next: number.max(expected), has_gap: false };
+        mode.send_for_proposals(from, encoding!(Message::Answer(answer)), cx);
     }
     #[cfg(feature = "alloc")]
     cx.hasten_commits(mode);

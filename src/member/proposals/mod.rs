@@ -6,9 +6,10 @@
 //! | A leader opens a session only if its log shows that nobody has opened it before: `leader`. | A late copy opens an evicted session again, and its commands take effect twice. |
 //! | A proposal moves to a new session only if the member has seen each entry of the old one, up to its eviction. | The same. |
 //!
-//! A follower sends its proposals to the leader in order, within a [`Window`]. It repeats only what the leader says that it lacks. The leader
+//! A follower sends its proposals to the leader in order, as fast as `flow` allows. It repeats only what the leader says that it lacks. The leader
 //! says so when it sees a gap, and a follower whose proposals are late asks with a short message. A new leader gets all of them again.
 
+mod flow;
 mod leader;
 mod proposer;
 mod queue;
@@ -25,8 +26,6 @@ use super::{Member, Mode, Status};
 use crate::bounded::List;
 use crate::id::{ClientId, Index, Slot};
 use crate::limits::MAY_PROPOSE;
-#[cfg(doc)]
-use crate::pace::Window;
 use crate::time::{Instant, Now};
 use proposer::Proposer;
 
@@ -35,8 +34,8 @@ use proposer::Proposer;
 enum Message {
     /// The commands follow. Without any, this only opens the session, or asks whether the leader has all before them.
     Offer(Offer),
-    /// The answer to an offer behind a gap.
-    Lacks { session: ClientId, from: u64 },
+    /// The answer to an offer that wants one, or that is behind a gap.
+    Answer(Answer),
 }
 
 #[derive(Clone, Copy)]
@@ -48,17 +47,27 @@ struct Offer {
     oldest: u64,
     /// The number of the first command.
     first: u64,
+    wants_answer: bool,
 }
 
-crate::impl_codec!(enum Message { 0 => Offer(offer), 1 => Lacks { session, from } });
-crate::impl_codec!(struct Offer { session, unopened_at, oldest, first });
-
-/// A leader lacks the proposals of a session from a number on.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(super) struct Lack {
-    leader: Slot,
+struct Answer {
     session: ClientId,
-    from: u64,
+    /// The number that the leader takes next.
+    next: u64,
+    /// Whether the offer began with a higher one.
+    has_gap: bool,
+}
+
+crate::impl_codec!(enum Message { 0 => Offer(offer), 1 => Answer(answer) });
+crate::impl_codec!(struct Offer { session, unopened_at, oldest, first, wants_answer });
+crate::impl_codec!(struct Answer { session, next, has_gap });
+
+/// An answer, and who has given it.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Heard {
+    leader: Slot,
+    answer: Answer,
 }
 
 /// Has a proposer from the first proposal on.

@@ -1,14 +1,15 @@
 //! The proposals of this member, from its host to their outcomes.
 
+use super::flow::Flow;
 use super::queue::Queue;
-use super::{Lack, Message, Offer, leader};
+use super::{Heard, Message, Offer, leader};
 use crate::codec::Codec;
 use crate::id::{ClientId, EntryId, Index, Slot, Term};
 use crate::member::client::{Outcome, Refusal};
 use crate::member::encoded::{Encoded, SharedCommand};
 use crate::member::mode::{Context, Own, ResponseOf};
 use crate::member::{Mode, Output, State, Status};
-use crate::pace::{Retry, Window};
+use crate::pace::Retry;
 use crate::replica::{self, Body, Replica, Request};
 use crate::rng::Rng;
 use crate::time::{Instant, Span};
@@ -53,7 +54,7 @@ pub(super) struct Proposer {
     retry: Retry,
     /// When the oldest proposal is late. The origin stands for a timer that starts in the next step.
     late_at: Instant,
-    window: Window,
+    flow: Flow,
 }
 
 /// How long a proposal waits for its outcome. A client waits as long.
@@ -80,7 +81,7 @@ impl Proposer {
             repeated_from: 0,
             retry: Retry::between(timeout.divided(5), timeout.times(4)),
             late_at: Instant::ORIGIN,
-            window: Window::NEW,
+            flow: Flow::NEW,
         }
     }
 
@@ -131,7 +132,8 @@ impl Proposer {
             Session::Unopened(session, at) => (session, Some(at)),
             Session::Open(session) => (session, None),
         };
-        Some(Offer { session, unopened_at, oldest: self.queue.oldest(), first: self.next })
+        let oldest = self.queue.oldest();
+        Some(Offer { session, unopened_at, oldest, first: self.next, wants_answer: false })
     }
 
     #[inline(always)]
@@ -155,7 +157,7 @@ impl Proposer {
             self.has_asked = false;
             self.repeated_from = 0;
             self.retry.end_back_off();
-            self.window = Window::NEW;
+            self.flow = Flow::NEW;
             self.late_at = Instant::ORIGIN;
         }
         if self.late_at == Instant::ORIGIN {
@@ -204,11 +206,11 @@ impl Proposer {
         }
     }
 
-    /// Sends the leader as many proposals as the window allows. Asks it what it lacks, if they are late.
+    /// Sends the leader as many proposals as the windows allow. Asks it what it lacks, if they are late.
     #[inline(never)]
     fn forward(&mut self, mode: &impl Mode, leader: Slot, is_late: bool, cx: &mut Context<'_>) {
-        if let Some(lack) = cx.waiting.lack.pop() {
-            self.hear_lack(lack);
+        if let Some(heard) = cx.waiting.heard.pop() {
+            self.hear(heard, cx);
         }
         if let Some(offer) = self.offer().filter(|_| is_late || !(self.keeps_up || self.has_asked))
         {
@@ -218,10 +220,12 @@ impl Proposer {
         if !self.keeps_up {
             return;
         }
-        let most = self.window.piece().min(cx.own.config.limits().batch_bytes) as usize;
+        let most = self.flow.piece().min(cx.own.config.limits().batch_bytes) as usize;
+        let wants_answer = self.flow.needs_answers(&self.queue);
         while let Some(offer) = self.offer().filter(|it| it.first < self.queue.end())
-            && self.queue.bytes(self.queue.oldest(), self.next).len() < self.window.bytes() as usize
+            && self.flow.has_room(&self.queue, self.next)
         {
+            let offer = Offer { wants_answer, ..offer };
             let fits =
                 |last: &u64| self.queue.bytes(offer.first, last.saturating_add(1)).len() <= most;
             let last =
@@ -232,20 +236,26 @@ impl Proposer {
                 encoding!(Message::Offer(offer); |sink| sink.put(commands)),
                 cx,
             );
-            self.window.sent(cx.now.mono, last);
+            self.flow.sent(cx.now.mono, last, wants_answer);
             self.last_offered = self.last_offered.max(last);
             self.next = last.saturating_add(1);
         }
     }
 
-    fn hear_lack(&mut self, Lack { leader, session, from }: Lack) {
-        let is_meant = self.offer().is_some_and(|it| it.session == session)
+    fn hear(&mut self, Heard { leader, answer }: Heard, cx: &Context<'_>) {
+        let is_meant = self.offer().is_some_and(|it| it.session == answer.session)
             && self.route.is_some_and(|it| it.leader == leader);
-        // The leader answers each offer behind a gap, and one repetition is enough for all those.
-        if is_meant && (core::mem::take(&mut self.has_asked) || from > self.repeated_from) {
-            self.repeated_from = self.repeated_from.max(from);
-            self.next = self.next.min(from).max(self.queue.oldest());
-            self.window.lost();
+        if !is_meant {
+            return;
+        }
+        let next = self.next.min(answer.next).max(self.queue.oldest());
+        if !answer.has_gap {
+            self.flow.arrive(cx.now.mono, &self.queue, next, cx.own.config.timeout);
+        } else if core::mem::take(&mut self.has_asked) || answer.next > self.repeated_from {
+            // The leader answers each offer behind a gap, and one repetition is enough for all those.
+            self.repeated_from = self.repeated_from.max(answer.next);
+            self.next = next;
+            self.flow.rewind(next);
             self.retry.end_back_off();
         }
     }
@@ -353,15 +363,13 @@ impl Proposer {
         }
     }
 
-    /// Tells the timer and the window that the proposals from this offset on have been applied.
+    /// Tells the timer and the flow that the proposals from this offset on have been applied.
     fn measure(&mut self, offset: u64, cx: &Context<'_>) {
         let now = cx.now.mono;
-        let timeout = cx.own.config.timeout;
-        if self.next < self.queue.end() {
-            let reached = self.queue.offset(self.queue.oldest());
-            self.window.delivered(now, reached.saturating_sub(offset), timeout);
-        }
-        match self.window.answered(now, self.queue.oldest().saturating_sub(1), timeout) {
+        let oldest = self.queue.oldest();
+        let bytes = (self.next < self.queue.end())
+            .then(|| self.queue.offset(oldest).saturating_sub(offset));
+        match self.flow.apply(now, oldest.saturating_sub(1), bytes, cx.own.config.timeout) {
             Some(round_trip) => self.retry.measure(round_trip),
             None => self.retry.end_back_off(),
         }

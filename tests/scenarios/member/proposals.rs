@@ -346,6 +346,37 @@ fn a_follower_repeats_lost_proposals_without_waiting_for_a_timer() {
     assert_eq!(world.done(at), 4_000);
 }
 
+#[test]
+fn a_follower_with_slow_syncs_keeps_up_with_the_leader() {
+    for (sync, count, bytes) in [(10, 3_000, 64), (60, 3_000, 800), (60, PROPOSALS, 64)] {
+        let [at_leader, at_follower] = [World::leader, World::follower].map(|place| {
+            let mut world = World::<Plain>::new(&World::<Plain>::config());
+            let at = place(&world);
+            world.sync = Span::millis(sync);
+            world.propose_notes(at, count, bytes);
+            let time = world.conclude();
+            assert_eq!(world.done(at), count);
+            time.as_millis() / sync
+        });
+        // A follower's first rounds take twice as long.
+        assert!(at_leader <= 30 && at_follower <= 30, "{at_leader} and {at_follower} syncs");
+    }
+}
+
+#[test]
+fn slow_syncs_let_no_follower_fill_a_narrow_link() {
+    let mut world = World::<Plain>::new(&World::<Plain>::config());
+    let leader = world.leader();
+    let at = world.follower();
+    world.sync = Span::millis(60);
+    world.bytes_per_second = 125_000;
+    world.propose_notes(at, 500, 500);
+    world.run_until(|it| {
+        assert!(it.queue(at, leader) < Span::millis(100));
+        it.done(at) == 500
+    });
+}
+
 fn time_proposals<M: NotesMode>() {
     let mut world = World::<M>::new(&World::<M>::config());
     // A round trip to the followers with their sync, and one more to the leader.

@@ -415,6 +415,11 @@ impl<M: NotesMode> World<M> {
         }
     }
 
+    /// How long a frame would now wait for the earlier ones on its link.
+    pub(super) fn queue(&self, from: usize, to: usize) -> Span {
+        self.busy_until.get(&[from, to]).map_or(Span::ZERO, |it| it.since(self.now))
+    }
+
     fn plan(&mut self, wait: Span, event: Event) {
         let serial = self.new_id();
         self.events.insert((self.now.after(wait), serial), event);
