@@ -23,7 +23,8 @@ use crate::time::{Instant, Span};
 use crate::{pbft, raft};
 use core::mem::take;
 
-/// A file grows to three times its image and so many bytes more, before the member writes the next image.
+/// A file grows to three times its image and so many bytes more, before the member writes the next image. With an allocator it
+/// also grows to three times the snapshots and half of the log that this image would have.
 const SLACK: usize = by_backend(1 << 20, 16 << 10);
 
 /// What the machines hear when a sync has ended. Each confirms its earlier ones too.

@@ -17,7 +17,7 @@ use crate::state_machine::StateMachine;
 
 pub(super) type Entry = replica::Entry<Command>;
 pub(super) type Entries = List<Entry, { MOST.batch }>;
-type Stored<'a> = (Snapshot, &'a [u8]);
+pub(super) type Stored<'a> = (Snapshot, &'a [u8]);
 
 /// The protocol of the replica in a slot, which the entry `since` has assigned.
 pub(super) fn protocol(
@@ -114,8 +114,11 @@ pub(super) fn perform<S: State>(
     match output {
         Output::Persist { receipt, write: Write::Rebase { .. } } => {
             cx.journal.written.log = Some(receipt);
+            // An image of a hybrid member would still have the former state.
             #[cfg(feature = "alloc")]
-            cx.journal.note_compaction();
+            if !replica.raft().has_liars() {
+                cx.journal.note_compaction();
+            }
             cx.record(Kind::LogImage, encoding!(()));
             replica.image().for_each(|it| persist(replica, it, cx));
         }
@@ -137,7 +140,7 @@ pub(super) fn perform<S: State>(
     }
 }
 
-fn store((snapshot, bytes): Stored<'_>, cx: &mut Context<'_>) {
+pub(super) fn store((snapshot, bytes): Stored<'_>, cx: &mut Context<'_>) {
     cx.record_with(Kind::Snapshot, encoding!(snapshot), bytes);
 }
 

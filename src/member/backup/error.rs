@@ -15,7 +15,7 @@ use core::fmt;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[non_exhaustive]
 pub enum BackupError {
-    /// The member has applied no entry. A hybrid member has no certified state, or still waits for the signatures of the one that it has.
+    /// The member has applied no entry. A hybrid member has no certified state, or none whose signatures it has.
     Empty,
     /// The member's state has failed, or its log has a command that this program cannot read.
     Unusable,

@@ -35,14 +35,14 @@ pub(super) const BACKUP: Digest = Digest::new(*b"quorate: certify this epoch, to
 const PAUSE: u64 = 32;
 
 /// A state of a council, with the signatures of its checkpoint.
-struct Proof<P> {
+pub(super) struct Proof<P> {
     generation: u32,
     signed: End<P>,
 }
 
 crate::impl_codec!(struct Proof<P> { generation, signed });
 
-/// The snapshot at the start of the log, with what proves it.
+/// A snapshot, with what proves it.
 struct Certified<'a, P> {
     proof: Proof<P>,
     checkpoint: Checkpoint,
@@ -81,12 +81,27 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         Some(Proof { generation: last.begins.checked_sub(1)?, signed: last.end.clone() })
     }
 
-    fn certified(&self, config: &Config) -> Option<Certified<'_, K::Proof>> {
+    /// The last two certified states that this member can prove, the newer one first.
+    pub(super) fn signed_checkpoints(
+        &self,
+        config: &Config,
+    ) -> Option<(Proof<K::Proof>, [Checkpoint; 2])> {
         let proof = self.last_proof()?;
         let mut signed = Constitution::<K>::new(config);
         proof.signed.restore(&mut signed).ok()?;
-        let mut known = signed.charter().checkpoints().iter();
-        let (checkpoint, snapshot) = known.find_map(|it| Some((*it, self.group.state_at(it)?)))?;
+        Some((proof, *signed.charter().checkpoints()))
+    }
+
+    fn state_at(&self, checkpoint: &Checkpoint) -> Option<&[u8]> {
+        let state = self.group.state_at(checkpoint);
+        #[cfg(feature = "alloc")]
+        let state = state.or_else(|| self.former.as_ref()?.state_at(checkpoint));
+        state
+    }
+
+    fn certified(&self, config: &Config) -> Option<Certified<'_, K::Proof>> {
+        let (proof, known) = self.signed_checkpoints(config)?;
+        let (checkpoint, snapshot) = known.iter().find_map(|it| Some((*it, self.state_at(it)?)))?;
         Some(Certified { proof, checkpoint, snapshot })
     }
 

@@ -7,6 +7,8 @@ mod constitution;
 mod council;
 mod critical;
 mod ends;
+#[cfg(feature = "alloc")]
+mod former;
 mod generations;
 mod intake;
 mod keyring;
@@ -104,6 +106,8 @@ pub struct Hybrid<S: State, K: Keys> {
     errands: messages::Errands,
     agreement: Agreement<K::Proof>,
     second: queries::Second<S>,
+    #[cfg(feature = "alloc")]
+    former: Option<former::Former>,
 }
 
 /// How far a member takes part.
@@ -168,6 +172,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     fn turn_of_group(&mut self, cx: &mut Context<'_>) {
         if let Some(late) = self.wiring.follow(&self.council) {
             late.for_each(|it| self.council.drop_request(cx.now, it, &mut self.host.with(cx)));
+            #[cfg(feature = "alloc")]
+            self.keep_former();
             let state = self.council.council().state();
             if state.node_at(self.host.ring.me).is_some_and(|it| it.id != cx.own.node) {
                 self.group.give_up_slot();
@@ -353,6 +359,8 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
         self.answer_operator(cx);
         self.answer_applied(cx);
         self.invite_next(cx);
+        #[cfg(feature = "alloc")]
+        self.release_former(cx);
     }
 
     fn recall_commit(&mut self, entry: EntryId, cx: &mut Context<'_>) {

@@ -209,6 +209,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             phase: seated_in.map_or(Phase::Outside(Questions::default()), |_| Phase::Beginning(0)),
             has_joined: false,
             second: super::queries::Second::new(),
+            #[cfg(feature = "alloc")]
+            former: None,
             agreement: own.config.agreement::<S, _>(me),
             errands: Errands::default(),
             fragments: Fragments::new(),
@@ -244,6 +246,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         {
             apart(|| self.group.hold_snapshot(newer.1));
         }
+        #[cfg(feature = "alloc")]
+        self.recover_former(&own.config, records);
         self.has_joined = records.last::<()>(Kind::Joined)?.is_some();
         if self.generation().is_some() {
             self.phase = self.first_phase(own.node);
@@ -275,6 +279,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         self.council
             .states()
             .for_each(|it| self.host.last_state.record(it.0, &it.1, has_rules_8, cx));
+        #[cfg(feature = "alloc")]
+        self.former.iter().for_each(|it| it.record(cx));
         log::image(self.group.replica(), cx);
     }
 }

@@ -616,6 +616,37 @@ fn a_hybrid_survivor_gives_only_its_certified_state() {
     assert_eq!(stock(&mut restored(old, &bytes), 0), Outcome::Done(5));
 }
 
+#[test]
+fn each_survivor_has_a_backup_if_the_quorum_is_lost_during_a_certification() {
+    let mut stocks = std::collections::BTreeSet::new();
+    for pause in 0..60 {
+        let (mut old, _) = stocked::<Signed>(4);
+        let old = &mut old;
+        sell(old, 1);
+        assert_eq!(stock(old, 10), Outcome::Done(15));
+        old.hosts.iter_mut().for_each(|it| it.sync_time = Span::millis(3));
+        old.step(0, Input::Backup).unwrap();
+        let end = old.now.mono.after(Span::millis(2 * pause));
+        old.run_until(Span::secs(1), |it| {
+            assert!(it.members().all(|it| it.backup(&mut Vec::new()).is_ok()));
+            it.now.mono >= end
+        });
+        (0..4).for_each(|at| old.crash(at));
+        for at in 0..4 {
+            // This start writes an image.
+            old.start(at).unwrap();
+            old.run(Span::millis(pause % 2 * 100));
+            let bytes = salvaged(old, at).unwrap();
+            assert_eq!(refusal(old, &bytes), None);
+            old.crash(at);
+            if at == 0 {
+                stocks.insert(format!("{:?}", stock(&mut restored(old, &bytes), 0)));
+            }
+        }
+    }
+    assert_eq!(Vec::from_iter(stocks), ["Done(15)", "Done(5)"]);
+}
+
 /// Lets one member alone take a like.
 fn like_alone<M: ShopMode>(group: &mut Sandbox<Merging<M>>, at: usize, by: &str) {
     group.hosts[at].sides = 2;
