@@ -19,11 +19,12 @@ use super::{Bytes, Output, Receipt};
 use crate::codec::{NoRoom, Sink};
 use crate::limits::{FRAME, by_backend};
 use crate::rules::RulesNumber;
-use crate::time::Instant;
+use crate::time::{Instant, Span};
 use crate::{pbft, raft};
 use core::mem::take;
 
-/// A file grows to three times its image and so many bytes more, before the member writes the next image.
+/// A file grows to three times its image and so many bytes more, before the member writes the next image. With an allocator it
+/// also grows to three times the snapshots and half of the log that this image would have.
 const SLACK: usize = by_backend(1 << 20, 16 << 10);
 
 /// What the machines hear when a sync has ended. Each confirms its earlier ones too.
@@ -76,6 +77,8 @@ pub(super) struct Journal {
     /// Whether the last seal of this start is written, and not durable yet.
     is_closing: bool,
     syncing: Option<Sync>,
+    #[cfg(feature = "alloc")]
+    sync_time: Span,
     /// For the next sync.
     pub(super) written: Written,
 }
@@ -102,6 +105,8 @@ impl Journal {
             is_open: false,
             is_closing: false,
             syncing: None,
+            #[cfg(feature = "alloc")]
+            sync_time: Span::ZERO,
             written: Written::default(),
         }
     }
@@ -121,6 +126,18 @@ impl Journal {
     /// When the sync that is under way began.
     pub(super) fn syncs_since(&self) -> Option<Instant> {
         self.syncing.as_ref().map(|it| it.began)
+    }
+
+    /// How long the last sync took. A board does not measure that.
+    #[cfg_attr(
+        not(feature = "alloc"),
+        expect(clippy::unused_self, reason = "it has no use for it")
+    )]
+    pub(super) const fn sync_time(&self) -> Span {
+        #[cfg(feature = "alloc")]
+        return self.sync_time;
+        #[cfg(not(feature = "alloc"))]
+        Span::ZERO
     }
 
     /// Whether the next image is due.
@@ -240,6 +257,10 @@ impl Context<'_> {
             |it: &mut Sync| (self.own.run.number, it.number) == (receipt.run, receipt.number);
         let sync = self.journal.syncing.take_if(is_meant)?;
         self.journal.durable = Some(sync.number);
+        #[cfg(feature = "alloc")]
+        {
+            self.journal.sync_time = self.now.mono.since(sync.began);
+        }
         Some(sync)
     }
 
