@@ -54,6 +54,18 @@ impl Node {
     pub const fn with_key(self, key: PublicKey) -> Self {
         Self { key: Some(key), ..self }
     }
+
+    /// Its id.
+    #[must_use]
+    pub const fn id(&self) -> NodeId {
+        self.id
+    }
+
+    /// Its public key, if it has one.
+    #[must_use]
+    pub const fn key(&self) -> Option<PublicKey> {
+        self.key
+    }
 }
 
 /// A group as it was founded. All its members and clients have the same, also those that come later.
@@ -236,6 +248,18 @@ impl Config {
     pub const fn with_upgrades(mut self, policy: Policy) -> Self {
         self.upgrades = policy;
         self
+    }
+
+    /// The founders, in the order of their ids.
+    #[must_use]
+    pub fn founders(&self) -> &[Node] {
+        &self.founders
+    }
+
+    /// See [`with_election_timeout`](Self::with_election_timeout).
+    #[must_use]
+    pub const fn election_timeout(&self) -> Span {
+        self.timeout
     }
 
     /// The most bytes of a command's encoding: 320 fewer than a frame has, and at most [`COMMAND`] unless the group is [for streams](Self::for_streams). A critical one has at most 8 KiB.

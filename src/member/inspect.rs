@@ -86,6 +86,12 @@ impl<M: Mode> Member<M> {
         learners.iter().filter_map(|it| self.mode.node_at(it))
     }
 
+    /// Whether the [voters](Self::voters) and [learners](Self::learners) may still be undone or are in a transition, as far as this member knows.
+    pub fn is_changing(&self) -> bool {
+        let raft = self.mode.replica().raft();
+        raft.log().configured().at > raft.commit() || raft.configuration().is_joint()
+    }
+
     /// The present term of Raft.
     pub fn term(&self) -> Term {
         self.mode.replica().raft().term()
