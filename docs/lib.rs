@@ -14,6 +14,8 @@ pub mod in_a_service {}
 pub mod leases {}
 #[doc = include_str!(concat!(env!("OUT_DIR"), "/simulator.md"))]
 pub mod simulator {}
+#[doc = include_str!("member.md")]
+pub mod member {}
 #[doc = include_str!("boards.md")]
 pub mod boards {}
 #[doc = include_str!(concat!(env!("OUT_DIR"), "/library.md"))]

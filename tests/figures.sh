@@ -34,6 +34,7 @@ run cargo bench -q -p quorate-bench --features quiet
 
 run "${servers[@]}"
 run "${servers[@]}" --mixed all --seconds 4
+run "${servers[@]}" --mixed members --seconds 6
 run "${servers[@]}" --mixed jetstream:300 --seconds 2
 for load in normal:{30,300,3000} critical:300; do run "${servers[@]}" --mixed $load; done
 

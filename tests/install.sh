@@ -11,7 +11,7 @@
 #   examples  The commands of cargo there.
 #   git       The README's `cargo install --git` with a local URL.
 #   crates    `cargo install` of what `cargo package` packs.
-#   library   The README's dependencies and its example in a new crate, with the file that the program of `program` writes.
+#   library   The README's example in a new crate: with the README's dependencies, from a git URL, and from the packed crates.
 #
 # The last three parts build without optimisation, in one folder, so that they share the third-party crates. No part installs into
 # the user's own folder of programs. The README's `cargo test --workspace` is a step of `.ci/run`.
@@ -48,7 +48,7 @@ install_into() { # install_into FOLDER: cargo installs there, and the shell find
 }
 
 installed() { # Fails unless the program is in that folder, and is of this version.
-    [ -x "$CARGO_INSTALL_ROOT/bin/quorate" ] || fail "$CARGO_INSTALL_ROOT has no program; the part \`program\` precedes \`demo\`, \`more\` and \`library\`"
+    [ -x "$CARGO_INSTALL_ROOT/bin/quorate" ] || fail "$CARGO_INSTALL_ROOT has no program; the part \`program\` precedes \`demo\` and \`more\`"
     [ "$(quorate --version)" = "quorate $(sed -n 's/^version = "\(.*\)"$/\1/p' "$root/Cargo.toml")" ] ||
         fail "the installed program is of another version"
 }
@@ -67,6 +67,15 @@ unoptimised() {
 copy() { # copy FOLDER: the tracked files as they are now, which a clone has after the next commit
     mkdir "$1"
     git ls-files -z | tar -c --null --ignore-failed-read -T - | tar -x -C "$1"
+}
+
+commit_copy() { # The same as a git repository, unless an earlier part has made it.
+    [ ! -d "$home/$repository" ] || return 0
+    copy "$home/$repository"
+    local git=(git -C "$home/$repository" -c user.name=test -c user.email=test@example.invalid -c commit.gpgsign=false)
+    "${git[@]}" init --quiet
+    "${git[@]}" add --all --force
+    "${git[@]}" commit --quiet --message "All files"
 }
 
 part_first() {
@@ -117,11 +126,7 @@ part_git() {
     local line
     line=$(grep -o 'cargo install[^`]* --git URL[^`]*' README.md) || fail "the README has no \`cargo install --git URL\`"
     line=${line/URL/file://$home/$repository}
-    copy "$home/$repository"
-    cd "$home/$repository"
-    git init --quiet
-    git add --all --force
-    git -c user.name=test -c user.email=test@example.invalid -c commit.gpgsign=false commit --quiet --message "All files"
+    commit_copy
     cd "$home"
     unoptimised
     install_into "$home/named"
@@ -154,24 +159,32 @@ part_crates() {
 }
 
 part_library() {
-    copy "$home/quorate"
-    cd "$home"
-    cargo new --vcs none service
-    cd service
-    sed -i.new '/^\[dependencies\]$/d' Cargo.toml
-    block Example toml >>Cargo.toml
-    { block Example rust,no_run && echo "use quorate as _;"; } >src/main.rs
-    install_into "$target/installed"
-    installed
-    # Another port, because the pages of the manual may run meanwhile.
-    run "$(grep -o 'quorate init --nodes 1[^`]*' "$root/README.md") --port 7491"
-    cp "$root/Cargo.lock" . # With these versions, the third-party crates are those that the other parts build.
+    local crate way dependencies
+    [ "$(block Example rust,no_run | wc -l)" -le 50 ] || fail "the README's example has more than 50 lines"
+    commit_copy
+    ln -s "$repository" "$home/quorate"
+    CARGO_TARGET_DIR=$home/packed cargo package --quiet -p quorate -p quorate-member --locked --no-verify --allow-dirty
+    for crate in quorate quorate-member; do
+        mkdir "$home/packed/$crate"
+        tar -xzf "$home"/packed/package/$crate-[0-9]*.crate -C "$home/packed/$crate" --strip-components 1
+    done
     unoptimised
-    local arguments="-- found"
-    for count in 1 2; do
-        run "cargo run --release $arguments"
-        arguments=""
-        [ "$(tail -n 1 "$home/printed")" = "count: $count" ] || fail "the README's example does not print \`count: $count\`"
+    for way in path git packed; do
+        cd "$home"
+        cargo new --quiet --vcs none "store-$way"
+        cd "store-$way"
+        case $way in
+        path) dependencies=$(block Example toml | tail -n +2) ;;
+        git) dependencies=$(printf '%s = { git = "file://%s" }\n' quorate "$home/$repository" quorate-member "$home/$repository") ;;
+        packed) dependencies=$(printf '%s\n' quorate{,-member}' = "*"' '[patch.crates-io]' \
+            'quorate = { path = "../packed/quorate" }' 'quorate-member = { path = "../packed/quorate-member" }') ;;
+        esac
+        echo "$dependencies" >>Cargo.toml
+        block Example rust,no_run >src/main.rs
+        run "cargo run --quiet -- found"
+        [ "$(cat "$home/printed")" = 'None became Some("open")' ] || fail "the README's example has not stored its key"
+        run "cargo run --quiet"
+        [ "$(cat "$home/printed")" = 'Some("open") became Some("open")' ] || fail "the README's example has not kept its key"
     done
 }
 

@@ -11,7 +11,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 target=${CARGO_TARGET_DIR:-target}
-hosts=(--package=quorate-{host,std,tokio,http,sim,flash,cli} --features quorate-host/authority)
+hosts=(--package=quorate-{member,host,std,tokio,http,sim,flash,cli} --features quorate-host/authority)
 
 fail() { echo "platforms: $*" >&2 && exit 1; }
 

@@ -67,6 +67,11 @@ const SLICES_A_SECOND: u32 = 2;
 const HEADING: &str = "work   clients  connections  group   |   a second   median      p99 | beside etcd  of p99 | of bare";
 
 fn main() -> ExitCode {
+    if let [flag, rest @ ..] = &Vec::from_iter(std::env::args().skip(1))[..]
+        && flag == mixed::member_node::FLAG
+    {
+        return exit_code(mixed::member_node::run(rest));
+    }
     let mut words = std::env::args().skip(1).filter(|word| word != "--bench");
     let (mut with_etcd, mut seconds, mut row) = (true, 3, None);
     let (mut programs, mut only_alone, mut counts) = (Vec::new(), false, false);
@@ -117,7 +122,11 @@ fn main() -> ExitCode {
         }
         Ok(())
     };
-    match runtime.map_err(Failed::from).and_then(|runtime| runtime.block_on(measure)) {
+    exit_code(runtime.map_err(Failed::from).and_then(|runtime| runtime.block_on(measure)))
+}
+
+fn exit_code(result: Result<(), Failed>) -> ExitCode {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("{error}");
@@ -134,6 +143,7 @@ fn usage() -> ExitCode {
          --count    instead of rates, the instructions and system calls of a command; needs valgrind and perf\n\
          --mixed    instead, normal and critical commands on five nodes with TLS: all, hybrid, cluster, raft, crowd, http, distant;\n\
          \x20          or in so many groups: normal:300, critical:300, jetstream:300\n\
+         \x20          or `quorate-member` beside the servers: members\n\
          --seconds  how long each row is measured, at least 1\n\
          --row      only this row, by its work, clients and connections: lease,256,8\n\
          --program  another `quorate` than the one of this build; several take turns, each with a line of its own"

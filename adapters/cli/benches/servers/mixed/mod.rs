@@ -5,6 +5,8 @@ mod distant;
 mod jetstream;
 mod load;
 mod many;
+pub(crate) mod member_node;
+mod members;
 mod nodes;
 mod row;
 
@@ -61,6 +63,9 @@ pub(crate) async fn run(
 ) -> Result<(), Failed> {
     if let ("distant", [program]) = (only, programs) {
         return distant::run(program, home, seconds).await;
+    }
+    if let ("members", [program]) = (only, programs) {
+        return members::run(program, home, seconds).await;
     }
     if let Some((part, groups)) = only.split_once(':') {
         for program in programs {
