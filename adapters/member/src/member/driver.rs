@@ -116,11 +116,12 @@ impl<M: SendMode> Driver<M> {
         while let Some(input) = self.errands.begin_next() {
             self.step(now, input).unwrap_or_else(|why| self.errands.refuse(why));
         }
-        if std::mem::take(&mut self.must_found) {
-            self.feed(now, Input::Found);
-        }
         if self.member.deadline().is_some_and(|it| it <= now.mono) {
             self.feed(now, Input::Tick);
+        }
+        // The tick may have ended an act, and a founder without one has no deadline.
+        if std::mem::take(&mut self.must_found) {
+            self.feed(now, Input::Found);
         }
         self.errands.end_turn(&self.member, now.mono);
         self.why_ended().map_or(Ok(()), Err)?;
