@@ -6,7 +6,7 @@ use quorate::member::Receipt;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc::{Sender, channel};
-use std::thread;
+use std::thread::{self, JoinHandle};
 
 enum Write {
     Append { file: usize, bytes: Vec<u8> },
@@ -24,6 +24,7 @@ pub(super) struct Disk {
     jobs: Option<Sender<Job>>,
     /// Ends when the thread has dropped the storage.
     released: Option<Pending<()>>,
+    thread: Option<JoinHandle<()>>,
 }
 
 impl Disk {
@@ -48,11 +49,16 @@ impl Disk {
             drop(storage);
             reply.send(Ok(()));
         };
-        thread::Builder::new()
+        let thread = thread::Builder::new()
             .name("quorate-disk".to_owned())
             .spawn(work)
             .map_err(Error::thread)?;
-        Ok(Self { writes: Vec::new(), jobs: Some(jobs), released: Some(released) })
+        Ok(Self {
+            writes: Vec::new(),
+            jobs: Some(jobs),
+            released: Some(released),
+            thread: Some(thread),
+        })
     }
 
     pub(super) fn append(&mut self, file: usize, more: &[u8]) {
@@ -80,6 +86,14 @@ impl Disk {
         if let Some(released) = self.released.take() {
             let _ = released.await;
         }
+    }
+}
+
+/// A loop that is dropped with its runtime cannot wait as a task, and its end must free the storage too.
+impl Drop for Disk {
+    fn drop(&mut self) {
+        self.jobs = None;
+        let _ = self.thread.take().map(JoinHandle::join);
     }
 }
 

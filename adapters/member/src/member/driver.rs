@@ -2,18 +2,18 @@
 
 use super::disk::Disk;
 use super::errands::{Errands, Finish, Task};
-use super::followers::{Applied, Followers};
+use super::followers::{Followers, Subscription};
 use super::proposals::Proposals;
 use super::{Command, Response, SendMode};
 use crate::calls::{Call, Callee};
 use crate::host::Host;
 use crate::pending::Reply;
-use crate::queue::Queue;
 use crate::{Error, Event, Peer};
 use quorate::member::{Input, Member, NotFounded, Output, Receipt, Snapshot, Status};
 use quorate::time::{Instant, Now, Span};
 use quorate::{Machine, Outbox, Refused};
 use std::future::poll_fn;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::{io, thread};
 
@@ -25,7 +25,7 @@ pub(super) enum Message<M: SendMode> {
     Propose(Command<M>, Reply<Response<M>>),
     Inspect(Finish<M>),
     Errand(Task, Finish<M>),
-    Follow(Arc<Queue<Applied<M::State>>>),
+    Follow(Subscription<M::State>),
     Synced(io::Result<Receipt>),
     Encoded(Snapshot),
 }
@@ -35,7 +35,7 @@ impl<M: SendMode> Call for Message<M> {
         match self {
             Self::Propose(_, reply) => reply.send(Err(why)),
             Self::Inspect(finish) | Self::Errand(_, finish) => finish(Err(why)),
-            Self::Follow(queue) => queue.close(why),
+            Self::Follow(subscription) => subscription.end(why),
             Self::Synced(_) | Self::Encoded(_) => {}
         }
     }
@@ -58,7 +58,8 @@ pub(super) struct Driver<M: SendMode> {
 impl<M: SendMode> Driver<M> {
     pub(super) async fn run(mut self) {
         let why = loop {
-            if let Err(why) = self.turn() {
+            let turn = catch_unwind(AssertUnwindSafe(|| self.turn()));
+            if let Err(why) = turn.unwrap_or(Err(Error::Panicked)) {
                 break why;
             }
             self.host.flush();
@@ -140,7 +141,7 @@ impl<M: SendMode> Driver<M> {
                 self.errands.add(task, finish, until);
             }
             Message::Errand(task, finish) => self.errands.add(task, finish, until),
-            Message::Follow(queue) => self.followers.add(queue),
+            Message::Follow(subscription) => self.followers.add(subscription),
             Message::Synced(Ok(receipt)) => return Some(receipt),
             Message::Synced(Err(error)) => self.failure = Some(Error::storage(error)),
             // The member refuses only a snapshot of another start.
@@ -200,13 +201,14 @@ impl<M: SendMode> Driver<M> {
         }
     }
 
-    /// A member that has ended can still be inspected, for example for its orphans.
+    /// A member that has ended can still be inspected, for example for its orphans. A panic may have left it half changed.
     async fn show_last_state(&mut self, why: &Error) {
+        let is_whole = !matches!(why, Error::Panicked);
         loop {
             let is_last = self.callee.calls.is_closed();
             for message in self.callee.calls.take_all() {
                 match message {
-                    Message::Inspect(finish) => finish(Ok(&self.member)),
+                    Message::Inspect(finish) if is_whole => finish(Ok(&self.member)),
                     other => other.fail(why.clone()),
                 }
             }

@@ -50,10 +50,21 @@ impl<S: StateMachine> fmt::Debug for Follower<S> {
     }
 }
 
-struct Subscription<S: StateMachine> {
+/// The loop's end of a [`Follower`]. The follower ends when this is dropped, also in a panic.
+pub(super) struct Subscription<S: StateMachine> {
     queue: Arc<Queue<Applied<S>>>,
     /// It gets the state once its queue is empty, so a slow follower causes no more clones than it takes.
     needs_state: bool,
+}
+
+impl<S: StateMachine> Subscription<S> {
+    pub(super) fn of(follower: &Follower<S>) -> Self {
+        Self { queue: Arc::clone(&follower.0), needs_state: true }
+    }
+
+    pub(super) fn end(self, why: Error) {
+        self.queue.close(why);
+    }
 }
 
 pub(super) struct Followers<S: StateMachine>(Vec<Subscription<S>>);
@@ -63,12 +74,12 @@ impl<S: SendState> Followers<S> {
         Self(Vec::new())
     }
 
-    pub(super) fn add(&mut self, queue: Arc<Queue<Applied<S>>>) {
+    pub(super) fn add(&mut self, subscription: Subscription<S>) {
         self.forget_dropped();
         if self.0.len() < FOLLOWERS {
-            self.0.push(Subscription { queue, needs_state: true });
+            self.0.push(subscription);
         } else {
-            queue.close(Error::Busy);
+            subscription.end(Error::Busy);
         }
     }
 
@@ -99,7 +110,7 @@ impl<S: SendState> Followers<S> {
     }
 
     pub(super) fn end(&mut self, why: &Error) {
-        self.0.drain(..).for_each(|it| it.queue.close(why.clone()));
+        self.0.drain(..).for_each(|it| it.end(why.clone()));
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::driver::Message;
 use super::errands::{Finish, Task};
+use super::followers::Subscription;
 use super::{Command, Follower, Response, SendMode};
 use crate::calls::Caller;
 use crate::event::Observer;
@@ -17,7 +18,7 @@ use std::sync::Arc;
 /// down with the last of them.
 ///
 /// A call waits while the member starts or knows no leader: for 10 s, or for 20 election timeouts if that is longer. A function that you give
-/// to a call runs in the member's loop, so it must be short, and must not wait for another call.
+/// to a call runs in the member's loop, so it must be short, and must not wait for another call. Its panic ends the member.
 ///
 /// ```
 /// # use quorate_member::{Error, Handle, quorate::{lease::{Command, Table}, member::Raft}};
@@ -111,9 +112,9 @@ impl<M: SendMode> Handle<M> {
     /// Follows what the member applies, from a clone of its present state on.
     #[must_use]
     pub fn follow(&self) -> Follower<M::State> {
-        let queue = Queue::new();
-        self.caller.call(Message::Follow(Arc::clone(&queue)));
-        Follower(queue)
+        let follower = Follower(Queue::new());
+        self.caller.call(Message::Follow(Subscription::of(&follower)));
+        follower
     }
 
     /// Removes a node, which may be this one. The result comes when the group has committed that, or is [`Error::Unknown`] after 30 times as
