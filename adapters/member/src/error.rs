@@ -28,7 +28,7 @@ pub enum Error {
     Refused(Refusal),
     /// The member does not take this call.
     Invalid(Refused),
-    /// Too many calls wait.
+    /// Too many calls wait, or the member has too many followers. [`limits`](crate::limits) has the numbers.
     Busy,
     /// The member was shut down, or its runtime.
     ShutDown,
@@ -110,12 +110,12 @@ impl fmt::Display for Error {
             Self::Refused(why) => why.fmt(f),
             Self::Invalid(Refused::NotLeader { .. }) => f.write_str("this member does not lead; ask the one that its status names"),
             Self::Invalid(why) => why.fmt(f),
-            Self::Busy => write!(f, "{} calls wait already; wait for some of them, and call again", crate::limits::CALLS),
+            Self::Busy => f.write_str("too many calls wait, or the member has too many followers; wait for some calls or drop some followers, and call again"),
             Self::ShutDown => f.write_str("the member or the client was shut down; start it again"),
             Self::Panicked => f.write_str("the loop has ended with a panic; mend the code that its message names, and open the member again"),
             Self::Left => f.write_str("this member was removed from its group; ask another member"),
             Self::Stopped(why) => write!(f, "the member has stopped: {why}"),
-            Self::Storage(error) => write!(f, "the member does not run, because its storage has failed: {error}; remove the cause, and open the member again"),
+            Self::Storage(error) => write!(f, "the member does not run, because its storage has failed: {error}; if its files are whole, remove the cause and open the member again"),
             Self::Transport(error) => write!(f, "the transport has not started: {error}"),
             Self::Thread(error) => write!(f, "cannot start a thread: {error}; raise the limit of processes"),
             Self::Start(why) => why.fmt(f),
