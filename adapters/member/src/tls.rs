@@ -46,16 +46,16 @@ fn unfit(what: impl Display, why: impl Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("{what}: {why}"))
 }
 
-/// Editors on Windows begin a file with a byte order mark.
-fn text_of<'a>(what: &str, pem: &'a [u8]) -> io::Result<&'a [u8]> {
+/// Editors on Windows begin a file with a byte order mark, and an identity may be two such files in one.
+fn text_of(what: &str, pem: &[u8]) -> io::Result<Vec<u8>> {
     match pem {
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Err(unfit(what, "it is UTF-16; save it as UTF-8")),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => Ok(rest),
+        _ => Ok(String::from_utf8_lossy(pem).replace('\u{feff}', "").into_bytes()),
     }
 }
 
 fn certificates(what: &str, pem: &[u8]) -> io::Result<Vec<CertificateDer<'static>>> {
-    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text_of(what, pem)?).collect();
+    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text_of(what, pem)?).collect();
     let all = all.map_err(|why| unfit(what, why))?;
     if all.is_empty() {
         return Err(unfit(what, "it has no certificate; give PEM with `BEGIN CERTIFICATE`"));
@@ -82,7 +82,7 @@ impl Tls {
         const CA: &str = "the CA";
         name_of(domain, None)?;
         let chain = certificates(OWN, identity)?;
-        let key = PrivateKeyDer::from_pem_slice(text_of(OWN, identity)?).map_err(|_| {
+        let key = PrivateKeyDer::from_pem_slice(&text_of(OWN, identity)?).map_err(|_| {
             unfit(OWN, "it has no private key; append the key in PEM, without a password")
         })?;
         let mut roots = RootCertStore::empty();
