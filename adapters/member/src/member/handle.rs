@@ -129,12 +129,13 @@ impl<M: SendMode> Handle<M> {
     }
 
     /// As [`remove`](Self::remove), but the group never tolerates less than before. Make this call, then let the new node
-    /// [join](crate::Builder::join), and then wait for the result.
+    /// [join](crate::Builder::join), and then wait for the result. If you remove the new node instead, the old one stays, and this call
+    /// ends as unknown when its time is over.
     pub fn replace(&self, old: NodeId, new: NodeId) -> Pending<()> {
         self.change(old, Some(new))
     }
 
-    /// Hands leadership over to this voter. Only the leader does that.
+    /// Hands leadership over to another voter. Only the leader does that.
     pub fn transfer(&self, to: NodeId) -> Pending<()> {
         self.errand(Task::Transfer(to), |_| Ok(()))
     }

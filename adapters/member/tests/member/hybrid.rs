@@ -49,6 +49,7 @@ fn a_hybrid_group_uses_plain_tcp_only_if_it_is_told_to() {
         let ann = ann.trusting_the_network().connect(group.tcp()).unwrap();
         assert_eq!(*ann.propose(Serde(7)).wait().unwrap(), 1);
         assert_eq!(*ann.propose_critical(Serde(8)).wait().unwrap(), 2);
+        assert!(!members[1].backup().wait().unwrap().is_empty());
 
         let add = Request::Add(NodeId::new(5), keys(5).public());
         assert!(matches!(members[0].remove(NodeId::new(4)).wait(), Err(Error::NeedsOperator)));

@@ -5,7 +5,8 @@ use quorate::id::NodeId;
 use quorate::member::{RecoverError, Status};
 use quorate_member::{Error, Files, Serde, Tcp};
 use std::fs;
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
+use std::sync::Arc;
 
 #[test]
 fn each_start_refuses_the_wrong_files_and_the_wrong_node() {
@@ -111,6 +112,24 @@ fn a_member_ends_with_its_last_handle() {
         stopped.wait().unwrap();
         group.open(1);
         assert_eq!(list(group.at(1)), [7]);
+    });
+}
+
+#[test]
+fn no_thread_or_task_is_left_after_a_shutdown() {
+    on_each_runtime(|runtime| {
+        let mut group = Group::planned(runtime, 2);
+        // Each thread or task of a member keeps its listener.
+        let token = Arc::new(());
+        let kept = Arc::clone(&token);
+        let builder = group.builder(1).with_events(move |_| _ = Arc::strong_count(&kept));
+        let member = builder.found(group.files(1), group.tcp()).unwrap();
+        group.found(2);
+        let client = group.client();
+        client.propose(Serde(7)).wait().unwrap();
+        let _idle = TcpStream::connect(group.address(1)).unwrap();
+        drop(member);
+        until("the end of all", || Arc::strong_count(&token) == 1);
     });
 }
 

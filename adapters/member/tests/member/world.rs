@@ -58,8 +58,10 @@ pub(crate) fn tokio_with_threads() -> tokio::runtime::Runtime {
     tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap()
 }
 
-/// Each runs a test on one kind of runtime.
-pub(crate) const RUNTIMES: [fn(fn(Runtime)); 3] = [on_threads, on_tokio, on_one_thread_of_tokio];
+/// Runs a test on one kind of runtime.
+type Runner = fn(fn(Runtime));
+
+pub(crate) const RUNTIMES: [Runner; 3] = [on_threads, on_tokio, on_one_thread_of_tokio];
 
 fn on_threads(test: fn(Runtime)) {
     test(Runtime::threads());
@@ -125,7 +127,7 @@ pub(crate) fn hold(member: &Member) -> mpsc::Sender<()> {
 
 pub(crate) fn config(group: u64, founders: u64) -> Config {
     let founders = (1..=founders).map(NodeId::new).map(Node::new);
-    let config = Config::new(GroupId::new(group.into()), founders).for_streams();
+    let config = Config::new(GroupId::new(group), founders).for_streams();
     config.with_election_timeout(Span::millis(200))
 }
 
