@@ -2,6 +2,7 @@
 
 use super::driver::Message;
 use super::errands::{Finish, Task};
+use super::followers::Subscription;
 use super::{Command, Follower, Response, SendMode};
 use crate::calls::Caller;
 use crate::event::Observer;
@@ -17,7 +18,7 @@ use std::sync::Arc;
 /// down with the last of them.
 ///
 /// A call waits while the member starts or knows no leader: for 10 s, or for 20 election timeouts if that is longer. A function that you give
-/// to a call runs in the member's loop, so it must be short, and must not wait for another call.
+/// to a call runs in the member's loop, so it must be short, and must not wait for another call. Its panic ends the member.
 ///
 /// ```
 /// # use quorate_member::{Error, Handle, quorate::{lease::{Command, Table}, member::Raft}};
@@ -71,6 +72,9 @@ impl<M: SendMode> Handle<M> {
 
     /// Proposes a normal command, at any member. The result is its response. It takes effect at most once, and after the commands of earlier
     /// calls that succeed. A critical command, and a change without a quorum, need a [`Client`](crate::Client).
+    ///
+    /// A new group takes proposals at followers once it has raised its rules, for which all founders must run for a moment after the
+    /// founding. Until then they wait, and end as [`TooNew`](quorate::member::client::Refusal::TooNew).
     pub fn propose(&self, command: Command<M>) -> Pending<Response<M>> {
         let reply = Reply::new();
         let pending = reply.pending();
@@ -111,9 +115,9 @@ impl<M: SendMode> Handle<M> {
     /// Follows what the member applies, from a clone of its present state on.
     #[must_use]
     pub fn follow(&self) -> Follower<M::State> {
-        let queue = Queue::new();
-        self.caller.call(Message::Follow(Arc::clone(&queue)));
-        Follower(queue)
+        let follower = Follower(Queue::new());
+        self.caller.call(Message::Follow(Subscription::of(&follower)));
+        follower
     }
 
     /// Removes a node, which may be this one. The result comes when the group has committed that, or is [`Error::Unknown`] after 30 times as
@@ -125,12 +129,13 @@ impl<M: SendMode> Handle<M> {
     }
 
     /// As [`remove`](Self::remove), but the group never tolerates less than before. Make this call, then let the new node
-    /// [join](crate::Builder::join), and then wait for the result.
+    /// [join](crate::Builder::join), and then wait for the result. If you remove the new node instead, the old one stays, and this call
+    /// ends as unknown when its time is over.
     pub fn replace(&self, old: NodeId, new: NodeId) -> Pending<()> {
         self.change(old, Some(new))
     }
 
-    /// Hands leadership over to this voter. Only the leader does that.
+    /// Hands leadership over to another voter. Only the leader does that.
     pub fn transfer(&self, to: NodeId) -> Pending<()> {
         self.errand(Task::Transfer(to), |_| Ok(()))
     }
