@@ -56,7 +56,7 @@ pub(super) enum Topic {
     /// Asks a pending node to show that it can take part; and its answer.
     Challenge,
     Proof,
-    /// A message about [proposals] follows. It needs rules 8.
+    /// A message about [proposals] follows. A program with rules 7 ignores it as malformed.
     Proposals,
 }
 

@@ -107,8 +107,7 @@ impl<M: Mode> Member<M> {
     /// passes them on to the leader in its next step. That step is [due](crate::Machine::deadline) at once, so propose a batch first.
     ///
     /// Each proposal gets one [outcome](Self::outcomes), in their order, and takes effect at most once. The member repeats it through
-    /// changes of the leader. A group [with rules 7](super::Config::with_upgrades) passes nothing on, so there a follower's proposal waits
-    /// for the raise, and is [too new](Refusal::TooNew) if none comes.
+    /// changes of the leader. A leader with version 0.1.2 ignores the proposals of followers, which then end as [too new](Refusal::TooNew).
     ///
     /// | outcome | meaning |
     /// |---|---|

@@ -148,8 +148,7 @@ impl Proposer {
     fn send_queued(&mut self, mode: &mut impl Mode, cx: &mut Context<'_>) {
         let raft = mode.replica().raft();
         let leads = raft.leads();
-        // A program with rules 7 takes no offer.
-        let leader = raft.leader().filter(|_| leads || mode.replica().state().skips_nothing());
+        let leader = raft.leader();
         let route = leader.map(|leader| Route { term: raft.term(), leader });
         if route != self.route {
             self.route = route;
@@ -354,7 +353,7 @@ impl Proposer {
             let needs_rules = replica.raft().leader().is_some() && !replica.state().skips_nothing();
             let outcome = if self.queue.oldest() <= self.last_offered {
                 Outcome::Unknown
-            } else if needs_rules && !replica.raft().leads() {
+            } else if needs_rules && !replica.raft().leads() && !self.keeps_up {
                 Outcome::Refused(Refusal::TooNew)
             } else {
                 Outcome::Refused(Refusal::Unavailable)

@@ -59,7 +59,7 @@ pub(super) enum Content {
     Remove(NodeId, Index),
     /// Tells the leader that a node which may apply soon is to replace a member.
     Succession(Removal),
-    /// A message about [proposals](crate::member::proposals) follows. It needs rules 8.
+    /// A message about [proposals](crate::member::proposals) follows. A program with rules 7 ignores it as malformed.
     Proposals,
 }
 

@@ -218,7 +218,7 @@ fn late_copies_do_not_open_an_evicted_session_again() {
 }
 
 #[test]
-fn with_rules_7_only_the_leader_proposes() {
+fn a_follower_proposes_also_while_its_group_has_rules_7() {
     let mut world = World::<Plain>::new(&World::<Plain>::config().with_upgrades(Policy::Keep));
     let leader = world.leader();
     let follower = world.follower();
@@ -226,7 +226,7 @@ fn with_rules_7_only_the_leader_proposes() {
     world.propose_notes(follower, 1, 64);
     world.assert_consistent();
     assert_eq!(world.done(leader), 1);
-    assert_eq!(world.hosts[follower].outcomes, [Outcome::Refused(Refusal::TooNew)]);
+    assert_eq!(world.done(follower), 1);
 }
 
 #[test]

@@ -72,9 +72,6 @@ impl<M: SendMode> Handle<M> {
 
     /// Proposes a normal command, at any member. The result is its response. It takes effect at most once, and after the commands of earlier
     /// calls that succeed. A critical command, and a change without a quorum, need a [`Client`](crate::Client).
-    ///
-    /// A new group takes proposals at followers once it has raised its rules, for which all founders must run for a moment after the
-    /// founding. Until then they wait, and end as [`TooNew`](quorate::member::client::Refusal::TooNew).
     pub fn propose(&self, command: Command<M>) -> Pending<Response<M>> {
         let reply = Reply::new();
         let pending = reply.pending();

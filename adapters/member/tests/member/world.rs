@@ -159,7 +159,7 @@ impl Group {
         group
     }
 
-    /// Until then a group needs all its founders, or it takes no proposal at a follower.
+    /// Waits for the newest rules, which a group takes only while all its members run.
     pub(crate) fn settle(&self) {
         for member in self.members.values() {
             let rules = || member.inspect(|it| it.rules_number()).wait().unwrap();
