@@ -95,7 +95,7 @@ impl<T, const N: usize> Ring<T, N> {
     fn grow(&mut self) {
         self.cells.rotate(self.head);
         self.head = 0;
-        let more = if crate::limits::IS_INLINE { self.len } else { self.len.min(1 << 16) };
+        let more = if crate::limits::IS_INLINE { self.len } else { self.len.min(1 << 14) };
         self.cells.fill_up_to(self.len.saturating_add(more).max(1), || None);
     }
 
