@@ -10,6 +10,9 @@
 //!
 //! An opening makes room for hundreds at once. Their commands would fill a narrow link for longer than the election timeout. So only a few
 //! offers are open at a time, and each command that arrives allows the next one.
+//!
+//! Clients that have given up use no offer, and may join the line faster than their offers are forgotten. So a member that serves few clients
+//! drops its whole line when the first has waited in vain. Those who still wait ask again.
 
 use crate::bounded::Ring;
 use crate::limits::{IS_INLINE, MOST, REQUESTS, by_backend, larger};
@@ -74,7 +77,8 @@ impl Intake {
         // Such a client has asked again, or has given up.
         let is_stale = |it: &InLine| now.since(it.since) >= timeout.times(BETWEEN_KNOCKS);
         while self.has_line() && self.line.get(0).is_some_and(is_stale) {
-            self.line.pop_front();
+            let gone = if self.served() < LEAST { self.line.len() } else { 1 };
+            self.line.drop_front(gone);
         }
         self
     }

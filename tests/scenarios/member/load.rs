@@ -122,6 +122,23 @@ fn a_group_with_rules_7_invites_no_more_long_commands_than_it_serves_in_time() {
     assert!(tally.unknown == 0 && tally.done >= 200, "{tally:?}");
 }
 
+/// The clients give up sooner than the members forget them. So the offers of room go to requests that have ended.
+#[test]
+fn impatient_clients_are_served_again_after_a_stall() {
+    let request = &Request::Critical(Command::Stock(1));
+    let group = &mut group_with(100, Span::secs(1), 1);
+    for user in &mut group.users {
+        user.client = user.client.clone().with_timeout(Span::secs(4));
+    }
+    offer(group, request, 40, 3);
+    group.hosts.iter_mut().for_each(|it| it.sync_time = Span::secs(12));
+    offer(group, request, 40, 12);
+    group.hosts.iter_mut().for_each(|it| it.sync_time = Span::millis(1));
+    offer(group, request, 40, 15);
+    let tally = offer(group, request, 40, 3);
+    assert!(tally.refused == 0 && tally.done >= 100, "{tally:?}");
+}
+
 /// The peak is the most that any number of clients gets, if each waits for its answer.
 fn assert_keeps_its_peak(request: &Request<Command>, processor: Processor, link: Link) {
     let prepared = |clients| {
