@@ -107,7 +107,8 @@ impl<M: Mode> Member<M> {
     /// passes them on to the leader in its next step. That step is [due](crate::Machine::deadline) at once, so propose a batch first.
     ///
     /// Each proposal gets one [outcome](Self::outcomes), in their order, and takes effect at most once. The member repeats it through
-    /// changes of the leader. A leader with version 0.1.2 ignores the proposals of followers, which then end as [too new](Refusal::TooNew).
+    /// changes of the leader. A leader with version 0.1.2 ignores the proposals of followers, which then end as
+    /// [too new](Refusal::TooNew) or as unknown.
     ///
     /// | outcome | meaning |
     /// |---|---|

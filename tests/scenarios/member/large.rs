@@ -257,7 +257,7 @@ fn commands_go_on_while_the_host_encodes_and_the_snapshot_has_none_of_them() {
     let group = &mut with_stuck_encoders(5);
     let frozen_at = member(group, 0).applied().entry.index.number();
     let sum = add(group, 8);
-    assert_eq!(compactions(group, 0), []);
+    assert!(compactions(group, 0).is_empty());
     group.hosts.iter_mut().for_each(|it| it.encoder.mend());
     group.run(Span::millis(200));
     assert!(matches!(compactions(group, 0)[..], [at] if at <= frozen_at));
@@ -269,7 +269,7 @@ fn commands_go_on_while_the_host_encodes_and_the_snapshot_has_none_of_them() {
 fn a_member_encodes_the_snapshot_that_its_host_never_gives_back() {
     let group = &mut with_stuck_encoders(6);
     group.run(Span::millis(150).times(60));
-    assert_eq!(compactions(group, 0), []);
+    assert!(compactions(group, 0).is_empty());
     group.run(Span::millis(150).times(8));
     assert!((0..3).all(|at| compactions(group, at).len() == 1));
     // The late results change nothing.
