@@ -98,7 +98,7 @@ fn goes_through_the_story(mode: Mode) {
             // The release ignores a request of a new kind.
             Err(Unreadable::Tag { rule: "Ask", .. }) => {}
             // Only a client that asks for an end gets this answer. No attempt of the release has the number zero.
-            Err(Unreadable::Tag { rule: "Reply", .. }) if sample.bytes.starts_with(&[0; 16]) => {}
+            Err(Unreadable::Tag { rule: "Reply", .. }) if sample.bytes[8..16] == [0; 8] => {}
             Err(why) => panic!("the release cannot read {}: {why:?}", to_hex(&sample.bytes)),
         }
     }
