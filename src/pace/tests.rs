@@ -1,3 +1,5 @@
+#![allow(clippy::arithmetic_side_effects, reason = "a test that overflows has failed")]
+
 use super::{Retry, Window};
 use crate::time::{Instant, Span};
 use std::collections::VecDeque;

@@ -145,11 +145,11 @@ mod tests {
 
     /// Lets a phase end at each of these times, and returns how many statuses are sent meanwhile.
     fn statuses(pace: &mut Pace, ends: impl Iterator<Item = u64>) -> usize {
-        let mut count = 0;
+        let mut count = 0_usize;
         for end in ends.map(at) {
             while let Some(due) = pace.due().filter(|it| *it < end) {
                 pace.sent(due, Need::Urgent, &CONFIG);
-                count += 1;
+                count = count.saturating_add(1);
             }
             pace.postpone(end, true, &CONFIG);
         }

@@ -1,3 +1,5 @@
+#![allow(clippy::arithmetic_side_effects, reason = "a test that overflows has failed")]
+
 use super::{Chunk, Copies, Next, Request, Streams};
 use crate::id::{Index, Members, Slot};
 use crate::rng::Rng;
@@ -34,7 +36,7 @@ struct Fetched {
 /// Fetches a state from three sources. So many of a thousand messages are lost.
 fn fetch(peers: [Peer; 3], lost: u64) -> Fetched {
     let rng = &mut Rng::new(1);
-    let state = Vec::from_iter((0..LENGTH).map(|_| rng.draw().to_le_bytes()[0]));
+    let state: Vec<u8> = (0..LENGTH).map(|_| rng.draw().to_le_bytes()[0]).collect();
     let garbage = std::vec![0; LENGTH];
     let mut copies = std::boxed::Box::new(Copies::<LENGTH>::default());
     let mut streams = [Streams::NONE; 3];
@@ -79,7 +81,7 @@ fn fetch(peers: [Peer; 3], lost: u64) -> Fetched {
                 };
                 match copies.take(now, chunk) {
                     Some(Next::Ask(next)) => {
-                        _ = flights.insert((soon, rng.draw()), Flight::Request(from, next))
+                        flights.insert((soon, rng.draw()), Flight::Request(from, next));
                     }
                     Some(Next::Whole(it)) if *it == *state => {
                         let time = now.as_micros() * 100 / LENGTH as u64;
@@ -128,7 +130,7 @@ fn a_member_that_confirms_nothing_gets_ever_fewer_bytes() {
         streams
             .chunks(now, TIMEOUT, request, LENGTH, LENGTH)
             .iter()
-            .map(|it| it.len())
+            .map(ExactSizeIterator::len)
             .sum::<usize>()
     };
     assert!((0..10_000).map(&mut ask).sum::<usize>() < 30_000);

@@ -202,7 +202,7 @@ mod tests {
         let rng = &mut Rng::new(1);
         let below = |rng: &mut Rng, end: usize| usize::try_from(rng.below(end as u64)).unwrap();
         for length in [0, 1, BLOCK - 1, BLOCK, BLOCK + 1, 500, 20_000].repeat(20) {
-            let former = Vec::from_iter((0..length).map(|_| rng.draw().to_le_bytes()[0]));
+            let former: Vec<u8> = (0..length).map(|_| rng.draw().to_le_bytes()[0]).collect();
             let mut state = former.clone();
             state.rotate_left(below(rng, length + 1));
             state.truncate(length - below(rng, length / 4 + 1));
@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn a_difference_that_is_cut_or_lacks_its_former_state_is_refused() {
-        let former = Vec::from_iter(0..=255);
+        let former: Vec<u8> = (0..=255).collect();
         let record = difference(&former, &[&[9; 5], &former[..]].concat());
         assert_eq!(read_state(&former[..255], &record), Err(Malformed));
         for length in MARK.len() + 1..record.len() {
