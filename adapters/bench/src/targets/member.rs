@@ -20,7 +20,7 @@ pub(super) fn rows(bench: &mut Bench) -> Rows {
     let row = Row::new("member", "n4 b64 d16 hybrid, normal commands", INSTRUCTIONS, hybrid);
     rows.push(row.beside(Some(("members with Raft alone".to_owned(), raft))));
 
-    // After the first snapshot all buffers have their final size. Each member stores one copy of a command.
+    // After the first snapshot all buffers have their final size.
     let peer = theirs("raft-rs 0.7.0", "raft-rs plain-wire 3 1 1", 8_192, 31.0);
     let peer = bench.peer(Cost::Allocations, &peer)?;
     for (shape, words, peer) in [("n3 b1 d1", "3 1 1", peer), ("n3 b64 d16", "3 64 16", None)] {
