@@ -135,7 +135,7 @@ fn a_transfer_in_a_hybrid_group_has_one_outcome_beside_a_critical_command() {
         world.ask(user, &Request::Critical(command)).unwrap();
         world.propose_notes(leader, 3, 64);
         world.run(Span::micros(150 * moment));
-        // Nobody leads between two epochs.
+        // The member refuses the transfer if it has left its epoch, because it no longer leads then.
         if world.step(leader, Input::Transfer(node(successor))).is_ok() {
             assert!(await_ending(&mut world, leader).1 < Span::millis(5));
         }

@@ -142,7 +142,9 @@ fn the_host_measures_the_state_between_two_snapshots_of_a_long_log() {
 fn a_witness_has_room_for_the_longest_log_and_no_more() {
     let config = raft::Config::lan(Slot::new(1), Members::first(3), 1);
     let mut witness = Witness::new(config).unwrap();
-    let (term, count, commit) = (Term::new(1), SERVER.batch as u32, Index::ZERO);
+    let term = Term::new(1);
+    let count = SERVER.batch as u32;
+    let commit = Index::ZERO;
     for _ in 0..LOG_ENTRIES / SERVER.batch + 1 {
         let prev = witness.raft().log().last();
         let message = raft::Message::Append { term, prev, entries: term, count, commit, round: 0 };

@@ -55,7 +55,9 @@ impl Patch<'_> {
             Some((seal, kind, take(&mut file, length as usize).ok()?))
         })
         .collect();
-        let (mut all, mut sum, meant) = (Vec::new(), Sum::NEW, nth.checked_rem(records.len()));
+        let mut all = Vec::new();
+        let mut sum = Sum::NEW;
+        let meant = nth.checked_rem(records.len());
         for (nth, (seal, kind, content)) in records.into_iter().enumerate() {
             let (kind, content) = match seal {
                 // A record of any kind takes the place of the seal.
