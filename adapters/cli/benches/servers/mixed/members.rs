@@ -16,7 +16,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 const RUNTIMES: [&str; 2] = ["threads", "tokio"];
-/// The rates of the mission, for a machine with a processor for each node.
+/// The rates of the mission, in commands a second.
 const NORMAL: u32 = 100_000;
 const CRITICAL: u32 = 10_000;
 /// The bytes of a large state, and how many snapshots each member takes of it under load.
