@@ -164,8 +164,16 @@ impl Raft {
             && (last.index >= self.config.since || self.has_liars())
     }
 
+    /// Whether the group can do without this candidate, because it is no voter and this member could lead with the same log. It would cost a
+    /// term, and step down at once. With a longer log it may be [needed](Self::is_electable), or be a voter by an entry that this member lacks.
+    fn is_dispensable(&self, candidate: Slot, last: EntryId) -> bool {
+        let is_voter = self.configuration().electorate().contains(candidate);
+        !is_voter && last == self.log.last() && self.is_electable()
+    }
+
     pub(super) fn on_pre_vote(&self, from: Slot, proposed: Term, last: EntryId) -> Message {
-        let granted = proposed > self.term && !self.is_promised(from) && self.is_up_to_date(last);
+        let is_wanted = self.is_up_to_date(last) && !self.is_dispensable(from, last);
+        let granted = proposed > self.term && !self.is_promised(from) && is_wanted;
         Message::PreVoteReply { term: self.term, proposed, granted }
     }
 

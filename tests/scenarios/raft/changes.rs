@@ -215,6 +215,27 @@ fn a_member_that_does_not_know_of_its_removal_does_not_disturb_the_leader() {
     assert_eq!((c.machine(0).role(), c.machine(0).term()), ("leader", Term::new(1)));
 }
 
+#[test]
+fn a_voter_does_not_elect_a_removed_member_that_has_no_more_entries() {
+    let mut c = three_of(3);
+    c.elect(0);
+    c.settle();
+    c.ask(0, simple(&c, 0, &[remove(2)])).unwrap();
+    c.tick(0);
+    assert!(c.deliver(0, 2));
+    c.part(&[2], &[0, 1]);
+    c.settle();
+    assert_eq!([c.last(1), c.last(2)], [c.last(0); 2]);
+    c.crash(Slot::new(0), 9);
+    c.restart(0);
+    c.heal();
+    c.silence();
+    c.ring(2);
+    c.settle();
+    assert_eq!(c.machine(2).role(), "canvasser");
+    assert_eq!([c.machine(0).term(), c.machine(1).term()], [Term::new(1); 2]);
+}
+
 // etcd#10998, sofa-jraft#940: a member refused to vote because it did not know that it was a voter, or did
 // not know the candidate.
 #[test]
