@@ -70,14 +70,16 @@ impl<M: Mode> Member<M> {
         (0..all.len()).filter_map(move |it| all.get(it).copied())
     }
 
-    /// The members that vote, as far as this one knows.
+    /// The members that vote, as far as this one knows. A hybrid group can rely on a new one once `f + 1` members name it here.
     pub fn voters(&self) -> impl Iterator<Item = NodeId> {
         let raft = self.mode.replica().raft();
         let mut voters = raft.configuration().electorate();
         if !raft.is_meant_by(raft.log().configured()) {
             voters = voters.without(raft.config().me);
         }
-        voters.iter().filter_map(|it| self.mode.node_at(it))
+        let pending = self.mode.pending();
+        let nodes = voters.iter().filter_map(|it| self.mode.node_at(it));
+        nodes.filter(move |it| !pending.contains(it))
     }
 
     /// The members that receive the log and do not vote, as far as this one knows.
@@ -89,7 +91,8 @@ impl<M: Mode> Member<M> {
     /// Whether the [voters](Self::voters) and [learners](Self::learners) may still be undone or are in a transition, as far as this member knows.
     pub fn is_changing(&self) -> bool {
         let raft = self.mode.replica().raft();
-        raft.log().configured().at > raft.commit() || raft.configuration().is_joint()
+        let is_uncommitted = raft.log().configured().at > raft.commit();
+        is_uncommitted || raft.configuration().is_joint() || self.mode.is_between_councils()
     }
 
     /// The present term of Raft.

@@ -427,6 +427,9 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
     fn pending(&self) -> List<NodeId, { MOST.members }> {
         self.inner.pending()
     }
+    fn is_between_councils(&self) -> bool {
+        self.inner.is_between_councils()
+    }
     fn held_by(&self) -> HeldBy {
         self.inner.held_by()
     }

@@ -140,6 +140,10 @@ pub(super) trait Drive<S: State, K>: Sized + BackUp<K> {
     fn pending(&self) -> List<NodeId, { MOST.members }> {
         List::new()
     }
+    /// Whether a council has decided a change of the members, and the next one has not begun here.
+    fn is_between_councils(&self) -> bool {
+        false
+    }
     /// The members that keep the group from the edition of this program.
     fn held_by(&self) -> HeldBy;
     /// Whether the version is about to rise, as far as this member knows.

@@ -313,10 +313,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     /// the members that leave.
     pub(super) fn answer_operator(&mut self, cx: &mut Context<'_>) {
         let Some(&(_, name, Some(_))) = self.host.callers.all.get(&OPERATOR) else { return };
-        let charter = self.constitution().charter();
-        let ring = &self.host.ring;
-        let is_in_force = !charter.plans_change() && charter.generation() == ring.generation();
-        if is_in_force && ring.is_member(cx.own.node) && self.holds(charter.opening().epoch) {
+        let is_seated = !self.is_between_councils() && self.host.ring.is_member(cx.own.node);
+        if is_seated && self.holds(self.constitution().charter().opening().epoch) {
             self.host.conclude((OPERATOR, name), &Verdict::<()>::Said(Answer::Noted), cx);
         }
     }

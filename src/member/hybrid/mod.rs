@@ -406,7 +406,17 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
     }
 
     fn pending(&self) -> List<NodeId, { MOST.members }> {
-        List::first_of(self.constitution().charter().pending().iter().map(|it| it.seat.node))
+        let charter = self.constitution().charter();
+        let unproven = charter.pending().iter().map(|it| it.seat.node);
+        // An admitted node gets its seat with the next council. Until then the group needs a quorum of the former members.
+        let admitted = charter.members().iter().filter_map(|it| self.node_at(it));
+        let unseated = admitted.filter(|it| !self.host.ring.is_member(*it));
+        List::first_of(unseated.chain(unproven))
+    }
+
+    fn is_between_councils(&self) -> bool {
+        let charter = self.constitution().charter();
+        charter.plans_change() || charter.generation() != self.host.ring.generation()
     }
 
     fn held_by(&self) -> HeldBy {

@@ -437,3 +437,24 @@ fn a_removal_is_in_force_when_it_is_answered() {
         assert_serves(group);
     }
 }
+
+/// The former council must sign its last state, and without the dead member it needs all others for that.
+#[test]
+fn a_group_can_lose_another_member_once_two_name_a_successor_as_a_voter() {
+    let names_successor =
+        |it: &&quorate::member::Member<Full>| it.voters().any(|it| it.number() == 5);
+    for lost in 1..4 {
+        let group = &mut working(&config(5), 1);
+        group.crash(0);
+        start_node(group, 5);
+        begin(group, OPERATOR, &replace(1, 5));
+        let is_shown = |it: &Group| it.members().filter(names_successor).count() >= 2;
+        assert!(group.run_until(Span::secs(10), is_shown));
+        group.crash(lost);
+        group.flights.clear();
+        group.run(Span::secs(10));
+        assert_nodes(group, &[2, 3, 4, 5], &[]);
+        assert!(group.members().all(|it| !it.is_changing()));
+        assert_serves(group);
+    }
+}

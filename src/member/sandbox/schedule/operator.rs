@@ -348,7 +348,8 @@ impl<M: Mode<Keys: SandboxKeys>> Schedule<'_, M> {
         };
         let is_pending = match change {
             Change::Add(new) | Change::Replace { new, .. } => {
-                let votes = self.correct().flatten().any(|it| it.voters().any(|it| it == new));
+                let naming = self.correct().flatten().filter(|it| it.voters().any(|it| it == new));
+                let votes = naming.count() > quorum::liars(self.operator.members.len());
                 !votes && !self.watch.faulty.contains(&new)
             }
             Change::AddWrongly(_) | Change::Remove(_) => false,
