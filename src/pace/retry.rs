@@ -89,6 +89,11 @@ impl Retry {
         self.smoothed = self.smoothed.times(7).plus(sample).divided(8);
     }
 
+    /// The usual round trip, or zero before the first sample. No silence lengthens it.
+    pub(crate) const fn round_trip(&self) -> Span {
+        self.smoothed
+    }
+
     /// Whether the wait has doubled since the last sample.
     #[must_use]
     pub const fn has_backed_off(&self) -> bool {

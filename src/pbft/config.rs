@@ -49,7 +49,7 @@ pub struct Config {
     /// enough to be replaced. `None`: without limit.
     pub turn: Option<Span>,
     /// The shortest retransmission interval: how soon a member that makes no progress sends its status, so that others retransmit
-    /// what it lacks. The interval grows with the measured round trips, and with each repetition.
+    /// what it lacks. The interval grows with the measured round trips and queues, and with each repetition.
     pub resend: Span,
     /// How far the stamp of a proposal may be ahead of this member's clock. It may be behind by
     /// this and `timeout`; in a [`Council`](crate::council::Council) whose state measures time, it may be at most this before the

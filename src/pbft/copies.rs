@@ -15,15 +15,17 @@
 //! If a peer lacks more than one [`BURST`], a probe follows each burst, and its answer releases the next one. With one burst for each status, a peer
 //! that returns to a busy group would not have the votes before the next checkpoint discards them. It would then fetch a second state.
 //!
-//! Each peer has its own estimate of the round trip, of at most a timeout. It paces only what that peer is sent again.
+//! Each peer has its own estimate of the round trip, of at most a timeout. It paces what that peer is sent again. What it exceeds the shortest
+//! round trip by is spent in queues. The queues on the ways to `f + 1` peers also pace the statuses: see `pace`.
 
 use super::message::{Message, Phase, Status, Vote};
+use super::pace::Brief;
 use super::status::Heard;
 use super::{Config, Output, Pbft, ViewState};
 use crate::event::Ignored;
 use crate::id::{Index, Members, Slot, View};
 use crate::pace::Retry;
-use crate::time::Instant;
+use crate::time::{Instant, Span};
 
 /// The number of positions for which votes are retransmitted in answer to one status.
 pub(super) const BURST: usize = 16;
@@ -48,6 +50,8 @@ pub(super) struct Way {
     /// When the next probe or copy may be sent.
     pub(super) retry: Retry,
     speed: Speed,
+    /// The shortest round trip of a probe.
+    shortest: Brief,
     /// The probes without an answer.
     probes: u8,
     /// Whether a probe was answered since the last status.
@@ -66,12 +70,18 @@ impl Way {
         Self {
             retry,
             speed: Speed::Unknown,
+            shortest: Brief::MAX,
             probes: 0,
             is_clear: false,
             probed: Index::ZERO,
             owes_probe: false,
             next_burst: None,
         }
+    }
+
+    /// How long a probe and its answer usually wait behind other messages.
+    const fn queue(&self) -> Span {
+        self.retry.round_trip().minus(self.shortest.span())
     }
 
     const fn probe(&mut self) {
@@ -114,11 +124,13 @@ impl Pbft {
         let Some(way) = self.way_to(from).filter(|it| it.probes > 0) else { return };
         let has_copied = way.speed == Speed::Fast;
         way.retry.measure(round_trip);
+        way.shortest = way.shortest.min(Brief::of(round_trip));
         way.speed = if way.retry.wait() <= least { Speed::Fast } else { Speed::Slow };
         way.probes = 0;
         let next_burst = way.next_burst.take();
         way.is_clear = !is_quick && next_burst.is_none();
         self.pace.set_fast(now, self.has_fast_ways(), &self.config);
+        self.pace.set_queue(self.common_queue(), &self.config);
         match next_burst {
             _ if self.stopped.is_some() => {}
             Some(after) => self.send_burst(from, after, send),
@@ -131,6 +143,14 @@ impl Pbft {
     pub(crate) fn has_fast_ways(&self) -> bool {
         let has = |speed| self.heard.iter().any(|it| it.way.speed == speed);
         has(Speed::Fast) && !has(Speed::Slow)
+    }
+
+    /// The longest queue that the ways to `f + 1` members have. One of these is correct.
+    fn common_queue(&self) -> Span {
+        let all = || self.heard.iter().map(|it| it.way.queue());
+        let enough = self.config.weak_quorum();
+        let is_common = |it: &Span| all().filter(|other| other >= it).count() >= enough;
+        all().filter(is_common).max().unwrap_or(Span::ZERO)
     }
 
     fn way_to(&mut self, member: Slot) -> Option<&mut Way> {
@@ -279,5 +299,46 @@ impl Pbft {
             }
         }
         Some(first.plus(BURST as u64))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::pace::Need;
+    use super::*;
+    use crate::bounded::List;
+
+    const CONFIG: Config = Config::lan(Slot::new(0), Members::first(4), 1);
+
+    /// The time between two urgent statuses, after probes to the three other members. The first one to each takes `first`.
+    fn wait_after(first: Span, later: [Span; 3]) -> Span {
+        let mut member = Pbft::checked(CONFIG);
+        let status = Status {
+            view: View::ZERO,
+            is_active: true,
+            changes: Members::NONE,
+            stable: Index::ZERO,
+            committed: Index::ZERO,
+            prepared: Index::ZERO,
+        };
+        for (peer, later) in member.others().iter().zip(later) {
+            member.on_status(peer, status, &mut List::<Output, 4>::new()).unwrap();
+            for round_trip in core::iter::once(first).chain([later; 20]) {
+                member.way_to(peer).unwrap().probe();
+                member.on_echo(Instant::ORIGIN.after(round_trip), peer, Instant::ORIGIN, &mut drop);
+            }
+        }
+        member.pace.sent(Instant::ORIGIN, Need::Urgent, &CONFIG);
+        member.pace.due().unwrap().since(Instant::ORIGIN)
+    }
+
+    #[test]
+    fn only_queues_on_the_ways_to_f_plus_1_members_make_statuses_rarer() {
+        let near = Span::millis(1);
+        let far = Span::millis(300);
+        let stuck = Span::secs(100);
+        assert_eq!(wait_after(far, [far; 3]), CONFIG.resend);
+        assert_eq!(wait_after(near, [near, near, stuck]), CONFIG.resend);
+        assert_eq!(wait_after(near, [near, stuck, stuck]), CONFIG.timeout);
     }
 }

@@ -11,6 +11,11 @@
 //!
 //! While the probes of `copies` show only fast ways, a late vote is a lost one. The wait is then [`Config::resend`], and it does not grow while a
 //! client or a fetch waits.
+//!
+//! **Statuses yield to queues.** While the ways to `f + 1` members have queues, each wait is at least [`QUEUES`] times as long as these, up to a
+//! timeout. A status goes to all members, and each answers with a probe. Five of them in each timeout take half of a narrow link, so the votes
+//! queue up, requests become overdue, and the view changes add to the load. A link that is only long has no queue, and `f` liars cannot feign
+//! one. As in LEDBAT (RFC 6817), the queue is the usual delay less the shortest one.
 
 use super::Config;
 use crate::pace::Retry;
@@ -18,6 +23,26 @@ use crate::time::{Instant, Span};
 
 /// The longest interval between two statuses.
 const LONGEST: Span = Span::secs(60);
+
+/// For so many times the delay in queues, a member sends no second status. With two, groups of eight on 70 kbit/s still stalled.
+const QUEUES: u64 = 4;
+
+/// A span of up to 71 minutes, in half of the room.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub(super) struct Brief(u32);
+
+impl Brief {
+    const ZERO: Self = Self(0);
+    pub(super) const MAX: Self = Self(u32::MAX);
+
+    pub(super) fn of(span: Span) -> Self {
+        span.as_micros().try_into().map_or(Self::MAX, Self)
+    }
+
+    pub(super) const fn span(self) -> Span {
+        Span::micros(self.0 as u64)
+    }
+}
 
 /// Who waits for the effect of a status.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -42,6 +67,8 @@ pub(super) struct Pace {
     repeats: u8,
     /// Whether the probes show only fast ways.
     is_fast: bool,
+    /// The shortest wait that the queues allow.
+    least: Brief,
 }
 
 impl Pace {
@@ -52,6 +79,7 @@ impl Pace {
             changed_at: Instant::ORIGIN,
             repeats: 0,
             is_fast: false,
+            least: Brief::ZERO,
         }
     }
 
@@ -79,6 +107,11 @@ impl Pace {
             self.due = self.due.map(|at| at.min(now.after(config.resend)));
         }
         self.is_fast = is_fast;
+    }
+
+    /// Takes how long messages wait in queues.
+    pub(super) fn set_queue(&mut self, queue: Span, config: &Config) {
+        self.least = Brief::of(queue.times(QUEUES).min(config.timeout));
     }
 
     /// Something has changed.
@@ -114,7 +147,7 @@ impl Pace {
         let wait = match need {
             // Members refuse a proposal that is much older than a timeout, so a lost one needs several attempts before that.
             Need::Urgent => self.short_wait(config),
-            Need::Member => self.retry.wait(),
+            Need::Member => self.retry.wait().max(self.least.span()),
             Need::Nobody => LONGEST,
         };
         self.due = Some(now.after(wait));
@@ -124,7 +157,7 @@ impl Pace {
         if self.is_fast {
             return config.resend;
         }
-        self.retry.wait().min(config.timeout.divided(5)).max(config.resend)
+        self.retry.wait().min(config.timeout.divided(5)).max(config.resend).max(self.least.span())
     }
 }
 

@@ -122,3 +122,28 @@ fn loss_on_a_fast_network_does_not_make_repetitions_rarer() {
     let answers: u64 = (0..24).map(answers_despite_loss).sum();
     assert!(answers > 970, "{answers}");
 }
+
+/// The critical commands that seven members answer in two minutes, each behind 64 kbit/s. Two are down, so each vote is needed.
+fn answers_of_seven(seed: u64) -> u64 {
+    let config = Group::config(7).with_election_timeout(Span::millis(900)).with_frame_size(512);
+    let mut group = Group::new(&config, Data::with_rules(RulesNumber::NEWEST), seed).unwrap();
+    time_of(&mut group, &Request::Critical(add()));
+    let link = Link { latency: Span::micros(400), rate: Some(8_000), queue: 8_000 };
+    group.hosts.iter_mut().for_each(|it| it.link = link);
+    group.crash(0);
+    group.crash(3);
+    let end = group.now.mono.after(Span::secs(120));
+    let mut answers = 0;
+    while group.now.mono < end {
+        let _ = group.step_user(0, Input::Ask(&Request::Critical(add())));
+        group.run(Span::millis(100));
+        answers += u64::from(matches!(group.users[0].outcome.take(), Some(Outcome::Done(_))));
+    }
+    answers
+}
+
+#[test]
+fn statuses_leave_a_narrow_link_to_the_votes() {
+    let answers: u64 = (0..3).map(answers_of_seven).sum();
+    assert!(answers > 25, "{answers}");
+}
