@@ -81,6 +81,10 @@ mod bytes {
 }
 
 impl Stamp {
+    pub(crate) const fn number(self) -> u64 {
+        self.0
+    }
+
     /// Lower than every timestamp.
     pub const ZERO: Self = Self(0);
     /// Higher than every timestamp.

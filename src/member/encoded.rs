@@ -19,7 +19,7 @@ use super::config::FIRST_RULES;
 use super::effects::Effects;
 use super::requests::Unfit;
 use crate::bounded::{List, SharedBytes};
-use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, decode_all, digest};
+use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, digest};
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Index, Members};
 use crate::limits::{DOCUMENT, IS_INLINE, LONG_COMMAND};
@@ -155,15 +155,23 @@ impl<S: State> Encoded<S> {
     }
 
     /// The command in these bytes, if a client may send it to some group.
-    pub(super) fn decode(bytes: &[u8]) -> Option<S::Command> {
-        decode_all(bytes).ok().filter(|it| S::rules_raised_by(it).is_none())
+    pub(super) fn decode(mut bytes: &[u8]) -> Option<S::Command> {
+        // A command may be large, so it stays where it was decoded.
+        let mut command = S::Command::decode(&mut bytes).ok();
+        if !bytes.is_empty() || command.as_ref().and_then(S::rules_raised_by).is_some() {
+            command = None;
+        }
+        command
     }
 
-    /// The command in these bytes, if the programs of all members can read it.
+    /// Checks that these bytes are a command, and that the programs of all members can read it.
     #[cfg_attr(not(feature = "alloc"), inline(never))]
-    pub(super) fn admit(&self, bytes: &[u8]) -> Result<S::Command, Unfit> {
-        let command = Self::decode(bytes).ok_or(Unfit::Invalid)?;
-        if self.allows(&command) { Ok(command) } else { Err(Unfit::TooNew) }
+    pub(super) fn admit(&self, bytes: &[u8]) -> Result<(), Unfit> {
+        match &Self::decode(bytes) {
+            Some(command) if self.allows(command) => Ok(()),
+            Some(_) => Err(Unfit::TooNew),
+            None => Err(Unfit::Invalid),
+        }
     }
 
     /// Whether the group has the rules and the version for a command. A program that declares no version could never raise it, so all its

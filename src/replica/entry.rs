@@ -4,7 +4,7 @@ use crate::bounded::Ring;
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Index};
-use crate::limits;
+use crate::limits::{self, IS_INLINE};
 use crate::membership::roster;
 use core::hash::{Hash, Hasher};
 
@@ -93,9 +93,10 @@ impl<C> Entry<C> {
     }
 }
 
-impl<C: Codec> Codec for Entry<C> {
-    #[cfg_attr(feature = "alloc", inline)]
-    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+impl<C: Codec> Entry<C> {
+    #[cfg_attr(feature = "alloc", cold)]
+    #[cfg_attr(not(feature = "alloc"), inline(always))]
+    fn encode_any<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         self.stamp.encode(sink)?;
         match &self.body {
             Body::Barrier => 0_u8.encode(sink),
@@ -118,6 +119,24 @@ impl<C: Codec> Codec for Entry<C> {
                 5_u8.encode(sink)?;
                 command.encode(sink)
             }
+        }
+    }
+}
+
+impl<C: Codec> Codec for Entry<C> {
+    #[cfg_attr(feature = "alloc", inline(always))]
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        match &self.body {
+            // Nearly all entries are such, so their numbers are written at once.
+            Body::Request(Request::Command { client, sequence, command }) if !IS_INLINE => {
+                let mut head = [3; 25];
+                head[..8].copy_from_slice(&self.stamp.number().to_le_bytes());
+                head[9..17].copy_from_slice(&client.number().to_le_bytes());
+                head[17..].copy_from_slice(&sequence.to_le_bytes());
+                sink.put(&head)?;
+                command.encode(sink)
+            }
+            _ => self.encode_any(sink),
         }
     }
 
