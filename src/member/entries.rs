@@ -11,9 +11,9 @@ use super::mode::Context;
 use super::records::Kind;
 use crate::bounded::List;
 use crate::codec::{Codec, NoRoom};
-use crate::id::Index;
+use crate::id::{Index, Term};
 use crate::limits::{IS_INLINE, MOST, by_backend};
-use crate::raft::{Message, Write};
+use crate::raft::{Message, Raft, Write};
 use crate::replica::{Header, Output, Replica};
 
 /// Entries from the first to the last.
@@ -26,6 +26,11 @@ fn range_of(header: &Header) -> Option<Range> {
         }
         _ => None,
     }
+}
+
+/// The term of a member that follows another one. It can lead only in a later term.
+pub(super) fn followed_term(raft: &Raft) -> Option<Term> {
+    raft.leader().filter(|it| *it != raft.config().me).map(|_| raft.term())
 }
 
 /// The bytes of the entries that one step of the replica appends.
@@ -43,16 +48,14 @@ impl<'a> NewEntries<'a> {
         Self { range, received: range.map(|_| bytes), made: List::new() }
     }
 
-    /// Forgets the received bytes unless the log has the entries in them. A hybrid member may ignore a liar's message, and append an
-    /// opening or its own entries at the same indexes in the same step.
-    pub(super) fn keep_if_taken<S: State>(
-        &mut self,
-        replica: &Replica<Encoded<S>>,
-        received: &[log::Entry],
-    ) {
-        let is_taken =
-            |(first, last): Range| !IS_INLINE && replica.entries(first, last).eq(received);
-        if !self.range.is_some_and(is_taken) {
+    /// Forgets the received bytes unless nothing but their message can have appended the entries in their range. A hybrid member may ignore
+    /// a liar's message, and append others at the same indexes in the same step. Those are an opening, whose term is certified, or its
+    /// own as a leader. `followed` is what [`followed_term`] was before the step.
+    pub(super) fn keep_if_taken(&mut self, raft: &Raft, followed: Option<Term>) {
+        let is_of_a_leader = |(first, last): Range| {
+            raft.log().run_at(first).is_some_and(|it| last <= it.last && !it.term.is_certified())
+        };
+        if IS_INLINE || followed != Some(raft.term()) || !self.range.is_some_and(is_of_a_leader) {
             *self = Self::default();
         }
     }

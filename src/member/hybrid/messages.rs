@@ -14,7 +14,7 @@ use crate::machine::{Collect, Machine, Refused};
 use crate::member::buffers::{Encoding, bytes_of};
 use crate::member::config::slot_among;
 use crate::member::encoded::{Command, Encoded};
-use crate::member::entries::NewEntries;
+use crate::member::entries::{NewEntries, followed_term};
 use crate::member::keys::HashOf;
 use crate::member::mode::{Context, ForMerging, Run};
 use crate::member::requests::DECREE;
@@ -114,13 +114,10 @@ pub(super) fn step_group<S: State, K: Keys>(
     cx: &mut Context<'_>,
 ) -> Result<(), Refused> {
     let mut outputs = cx.buffers.of_group.take();
-    let received = match input {
-        Input::Replica(replica::Input::Message { entries, .. }) => entries,
-        _ => &[],
-    };
+    let followed = followed_term(group.replica().raft());
     let result = group.step(cx.now, input, &mut Collect(&mut outputs, |it| cx.event(it)));
     cx.has_halted |= outputs.is_full();
-    new.keep_if_taken(group.replica(), received);
+    new.keep_if_taken(group.replica().raft(), followed);
     apart(|| {
         for &output in outputs.iter() {
             match output {
