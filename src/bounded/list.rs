@@ -143,17 +143,6 @@ impl<T, const N: usize> List<T, N> {
         }
     }
 
-    /// Makes room for so many more elements.
-    #[inline]
-    #[cfg_attr(
-        not(feature = "alloc"),
-        expect(clippy::unused_self, unused_variables, reason = "inline room is there")
-    )]
-    pub(crate) fn reserve(&mut self, more: usize) {
-        #[cfg(feature = "alloc")]
-        self.items.0.reserve(more.min(N));
-    }
-
     /// Frees the room that no element takes.
     #[cfg_attr(not(feature = "alloc"), expect(clippy::unused_self, reason = "inline room stays"))]
     pub(crate) fn shrink(&mut self) {

@@ -1,6 +1,6 @@
 //! How a member makes its log the certified one: it installs an opening, and goes back where it was misled.
 
-use super::digests::{LongBlocks, in_block};
+use super::digests::LongBlocks;
 use super::outbox::GroupOutbox;
 use super::{Command, Group, HashFunction, Output, Point};
 use crate::bounded::List;
@@ -17,7 +17,7 @@ use crate::time::{Now, Span};
 pub(super) struct CertifiedLog {
     /// The last point that is known to be certified.
     end: Option<Point>,
-    /// The last end of a block that is committed, as far as the entries up to `seen` show.
+    /// A late end of a block that is committed. The entries up to `seen` were looked at for it.
     hashed: Option<Point>,
     seen: Index,
     blocks: LongBlocks,
@@ -70,9 +70,15 @@ impl CertifiedLog {
         let mut start = None;
         indexes.map_while(move |index| {
             let is_in_log = index <= replica.raft().log().last().index;
-            let known = start.or_else(|| self.known_before(index)).filter(|_| is_in_log)?;
-            start = self.blocks.last_end::<S, H>(replica, known, index);
-            in_block::<S, H>(replica, start?, index)
+            let mut point = start.or_else(|| self.known_before(index)).filter(|_| is_in_log)?;
+            while point.entry.index < index {
+                let reached = self.blocks.advance::<S, H>(replica, &point, index)?;
+                point = reached.point;
+                if reached.ends_block {
+                    start = Some(point);
+                }
+            }
+            Some(point)
         })
     }
 
@@ -91,8 +97,14 @@ impl CertifiedLog {
     ) {
         let last = replica.raft().commit().min(replica.raft().durable());
         if core::mem::replace(&mut self.seen, last) != last || self.hashed.is_none() {
-            let known = self.known_before(last);
-            self.hashed = known.and_then(|it| self.blocks.last_end::<S, H>(replica, it, last));
+            self.hashed = self.known_before(last);
+            while let Some(start) = &self.hashed
+                && self.blocks.seems_whole(replica, start, last)
+                && let Some(reached) = self.blocks.advance::<S, H>(replica, start, last)
+                && reached.ends_block
+            {
+                self.hashed = Some(reached.point);
+            }
         }
     }
 
@@ -105,7 +117,10 @@ impl CertifiedLog {
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Whether this member's own log has the point (C15).
     pub(super) fn has_point(&self, point: &Point) -> bool {
-        self.certified.point_at::<S, H>(&self.replica, point.entry.index).as_ref() == Some(point)
+        let EntryId { term, index, .. } = point.entry;
+        // Another term shows the difference without a hash.
+        self.replica.raft().log().term_at(index).is_none_or(|it| it == term)
+            && self.certified.point_at::<S, H>(&self.replica, index).as_ref() == Some(point)
     }
 
     /// Continues the log from the opening's base with the opening's entries, or fetches what it lacks for that.

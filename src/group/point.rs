@@ -3,12 +3,9 @@
 //!
 //! A member hashes its log as entries are committed, so the end of an epoch costs the same however long the epoch was.
 
-use super::digests::BLOCK;
-use crate::bounded::List;
 use crate::codec::{Codec, Sink};
 use crate::hlc::Stamp;
 use crate::id::{Digest, EntryId, Term};
-use crate::limits::{IS_INLINE, by_backend};
 use crate::replica::Entry;
 use core::fmt::Debug;
 use core::hash::Hash;
@@ -54,43 +51,11 @@ impl Point {
     /// openings, because members hash those of a leader in blocks.
     #[must_use]
     pub fn then<H: HashFunction, C: Codec>(&self, term: Term, entry: &Entry<C>) -> Self {
-        self.then_block::<H, C>(term, core::iter::once(entry))
-    }
-
-    /// This log continued with entries of one [block](super::digests).
-    pub(super) fn then_block<'a, H: HashFunction, C: Codec + 'a>(
-        &self,
-        term: Term,
-        entries: impl Iterator<Item = &'a Entry<C>>,
-    ) -> Self {
+        let id = EntryId::new(term, self.entry.index.next());
         let mut hasher = H::Hasher::default();
-        let last = if IS_INLINE || entries.size_hint().1 == Some(1) {
-            self.write_block(term, entries, &mut hasher)
-        } else {
-            // A hasher works on several parts of an input at once, if it gets all in one call.
-            let mut bytes = List::<u8, { by_backend(usize::MAX, 0) }>::new();
-            bytes.reserve(2 * BLOCK);
-            let last = self.write_block(term, entries, &mut bytes);
-            let _ = hasher.put(&bytes);
-            last
-        };
-        Self { digest: H::finish(hasher), ..last }
-    }
-
-    /// Writes what is hashed for a block. Returns its last point, without the new digest.
-    fn write_block<'a, C: Codec + 'a>(
-        &self,
-        term: Term,
-        entries: impl Iterator<Item = &'a Entry<C>>,
-        sink: &mut impl Sink,
-    ) -> Self {
-        let next = |it: &Self| EntryId::new(term, it.entry.index.next());
-        let _ = self.digest.encode(sink);
-        let _ = next(self).encode(sink);
-        entries.fold(*self, |point, entry| {
-            let _ = entry.encode(sink);
-            Self { entry: next(&point), stamp: entry.stamp, ..point }
-        })
+        // A hash function takes any number of bytes.
+        let _ = (self.digest, id).encode(&mut hasher).and(entry.encode(&mut hasher));
+        Self { entry: id, stamp: entry.stamp, digest: H::finish(hasher) }
     }
 }
 
