@@ -115,6 +115,11 @@ impl Journal {
         self.is_open
     }
 
+    #[cfg(feature = "alloc")]
+    pub(super) const fn has_newest_format(&self) -> bool {
+        self.format == FORMAT
+    }
+
     pub(super) const fn is_closing(&self) -> bool {
         self.is_closing
     }

@@ -53,9 +53,14 @@ pub(super) fn snapshots(records: Records<'_>) -> impl Iterator<Item = Stored<'_>
 
 /// The snapshot at which the log begins.
 pub(super) fn base(records: Records<'_>) -> Option<Stored<'_>> {
-    let mut first = records.after(Kind::LogImage).of(Kind::LogWrite).next()?;
-    let Ok(Write::Rebase { base, .. }) = Write::decode(&mut first) else { return None };
-    snapshots(records).find(|it| it.0 == base.snapshot)
+    let log = records.after(Kind::LogImage);
+    let of_image = || match Write::decode(&mut log.of(Kind::LogWrite).next()?) {
+        Ok(Write::Rebase { base, .. }) => Some(base.snapshot),
+        _ => None,
+    };
+    let later = if IS_INLINE { None } else { log.last(Kind::LogStart).ok()? };
+    let start = later.or_else(of_image)?;
+    snapshots(records).find(|it| it.0 == start)
 }
 
 #[cfg_attr(not(feature = "alloc"), inline(never))]
@@ -112,6 +117,17 @@ pub(super) fn perform<S: State>(
     cx: &mut Context<'_>,
 ) {
     match output {
+        // The checkpoint of a hybrid group is certified an epoch later. The file has the entries of that epoch already.
+        #[cfg(feature = "alloc")]
+        Output::Persist { receipt, write: Write::Rebase { term, vote, base } }
+            if replica.raft().has_liars()
+                && cx.journal.has_newest_format()
+                && receipt.last() > base.snapshot.boundary.index =>
+        {
+            cx.journal.written.log = Some(receipt);
+            cx.record(Kind::LogStart, encoding!(base.snapshot));
+            persist(replica, Write::Ballot { term, vote }, cx);
+        }
         Output::Persist { receipt, write: Write::Rebase { .. } } => {
             cx.journal.written.log = Some(receipt);
             // An image of a hybrid member would still have the former state.

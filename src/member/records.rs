@@ -26,6 +26,8 @@ pub(super) enum Kind {
     Founding = 4,
     /// In format 2: further bytes of the snapshot with which the image begins.
     Slice = 5,
+    /// In format 2, in a hybrid group: the log begins at this snapshot. The earlier writes have the entries after it.
+    LogStart = 6,
     /// With Raft alone: the identity and the runs of the peers; the member's slot and its book; and why it must never run again.
     Gate = 8,
     Book = 9,

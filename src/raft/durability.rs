@@ -97,6 +97,14 @@ pub struct Receipt {
     last: Index,
 }
 
+#[cfg(feature = "alloc")]
+impl Receipt {
+    /// The last entry that the writes so far have, or that a snapshot covers.
+    pub(crate) const fn last(&self) -> Index {
+        self.last
+    }
+}
+
 /// What was handed to the disk, and how much of it the disk has confirmed.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Disk {

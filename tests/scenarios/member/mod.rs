@@ -11,6 +11,7 @@ mod files;
 mod founding;
 mod fuzz;
 mod hybrid;
+mod hybrid_log;
 mod large;
 mod late_clients;
 mod leases;
