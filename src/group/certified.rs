@@ -117,10 +117,7 @@ impl CertifiedLog {
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Whether this member's own log has the point (C15).
     pub(super) fn has_point(&self, point: &Point) -> bool {
-        let EntryId { term, index, .. } = point.entry;
-        // Another term shows the difference without a hash.
-        self.replica.raft().log().term_at(index).is_none_or(|it| it == term)
-            && self.certified.point_at::<S, H>(&self.replica, index).as_ref() == Some(point)
+        self.certified.point_at::<S, H>(&self.replica, point.entry.index).as_ref() == Some(point)
     }
 
     /// Continues the log from the opening's base with the opening's entries, or fetches what it lacks for that.
