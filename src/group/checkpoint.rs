@@ -10,7 +10,8 @@ use crate::machine::{Machine, Outbox, Refused};
 use crate::raft::Snapshot;
 use crate::replica::{self, Replica};
 use crate::state_machine::StateMachine;
-use crate::time::Now;
+use crate::time::{Instant, Now};
+use core::hash::{Hash, Hasher};
 
 /// After so many checkpoints in a row that were not certified, a member reports that the states differ. One or two can also fail because
 /// members are behind.
@@ -32,6 +33,45 @@ impl Taken {
     }
 }
 
+/// What the host does for the checkpoints of a large state. On a board this has no size.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Host {
+    Idle,
+    /// It encodes the state after this entry, and has time until then.
+    #[cfg(feature = "alloc")]
+    Encodes {
+        at: Index,
+        until: Instant,
+        has_clone: bool,
+    },
+    /// It has not given the last snapshot back.
+    #[cfg(feature = "alloc")]
+    HasFailed,
+}
+
+/// Adds nothing, so that equal members have equal hashes with and without an allocator.
+impl Hash for Host {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
+
+impl Host {
+    pub(super) const fn entry(self) -> Option<Index> {
+        match self {
+            #[cfg(feature = "alloc")]
+            Self::Encodes { at, .. } => Some(at),
+            _ => None,
+        }
+    }
+
+    pub(super) const fn deadline(self) -> Option<Instant> {
+        match self {
+            #[cfg(feature = "alloc")]
+            Self::Encodes { until, .. } => Some(until),
+            _ => None,
+        }
+    }
+}
+
 /// The snapshot that waits to be certified, and what decides whether a member takes the next one.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Snapshots {
@@ -42,11 +82,12 @@ pub(super) struct Snapshots {
     too_large_at: Option<Index>,
     /// How many of this member's snapshots in a row were not certified, up to [`UNCERTIFIED`].
     uncertified: u8,
+    pub(super) host: Host,
 }
 
 impl Snapshots {
     pub(super) const NONE: Self =
-        Self { taken: None, wanted_epoch: 0, too_large_at: None, uncertified: 0 };
+        Self { taken: None, wanted_epoch: 0, too_large_at: None, uncertified: 0, host: Host::Idle };
 
     /// Holds a snapshot that is on the disk from before a restart, if it is intact.
     pub(super) fn recover(&mut self, snapshot: Option<Snapshot>, state: Digest) {
@@ -56,6 +97,17 @@ impl Snapshots {
     /// Holds a snapshot that the host must store, in the place of the earlier one.
     pub(super) const fn hold(&mut self, snapshot: Snapshot, state: Digest) {
         self.taken = Some(Taken { snapshot, state, is_stored: false });
+        self.host = Host::Idle;
+    }
+
+    /// Until when the member waits for a snapshot that its host encodes.
+    pub(super) const fn host_deadline(&self) -> Option<Instant> {
+        self.host.deadline()
+    }
+
+    /// Whether the host encodes the state at this point.
+    pub(super) fn is_encoded_at(&self, point: &Point) -> bool {
+        self.host.entry() == Some(point.entry.index)
     }
 
     /// The host has stored this snapshot.
@@ -85,7 +137,7 @@ impl Snapshots {
     }
 
     pub(super) fn waits_for_disk(&self) -> bool {
-        self.taken.is_some_and(|it| !it.is_stored)
+        self.taken.is_some_and(|it| !it.is_stored) || self.host_deadline().is_some()
     }
 
     /// Whether the snapshot is this certified state, on the disk or on its way there.
@@ -108,20 +160,22 @@ impl Snapshots {
 
     /// Whether the state at this point was taken, or found too large.
     fn has_tried(&self, point: &Point) -> bool {
-        self.taken.is_some_and(|it| it.is_at(point)) || self.too_large_at == Some(point.entry.index)
+        self.taken.is_some_and(|it| it.is_at(point))
+            || self.is_encoded_at(point)
+            || self.too_large_at == Some(point.entry.index)
     }
 
-    /// Takes a snapshot of the replica's state, or notes that it is too large.
-    fn take<S: StateMachine, H: HashFunction, X: Outbox<replica::Output> + ?Sized>(
-        &mut self,
-        replica: &mut Replica<S>,
-        out: &mut X,
-    ) {
-        let snapshot = replica.take_checkpoint(out);
-        self.too_large_at = snapshot.is_none().then_some(replica.applied().entry.index);
-        if let Some(snapshot) = snapshot {
-            self.hold(snapshot, digest_of::<H>(replica.bytes_of(&snapshot)));
-        }
+    /// Holds a snapshot of this member's own state.
+    pub(super) const fn take(&mut self, snapshot: Snapshot, state: Digest) {
+        self.too_large_at = None;
+        self.hold(snapshot, state);
+    }
+
+    /// The state after this entry fits no snapshot. The replica has dropped the earlier one, so the host may never finish storing that.
+    pub(super) fn note_too_large(&mut self, at: Index) {
+        self.too_large_at = Some(at);
+        self.taken = self.stored();
+        self.host = Host::Idle;
     }
 
     /// Finds out whether a state that was too large has become small enough.
@@ -160,10 +214,17 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     }
 
     /// Takes a snapshot of the state at an opening that is a checkpoint.
+    #[cfg_attr(
+        not(feature = "alloc"),
+        expect(unused_variables, reason = "a board waits for no host")
+    )]
     pub(super) fn take_checkpoint<X: Outbox<Output> + ?Sized>(
         &mut self,
+        now: Now,
         out: &mut GroupOutbox<'_, X>,
     ) {
+        #[cfg(feature = "alloc")]
+        self.watch_host(now);
         if self.lacks_checkpoint() {
             // A state that is too large leaves the earlier snapshot in its place.
             if !self.snapshots.is_state_too_large()
@@ -171,7 +232,14 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             {
                 out.event(Event::StatesDiffer { at });
             }
-            self.snapshots.take::<S, H, _>(&mut self.replica, out);
+            #[cfg(feature = "alloc")]
+            if self.leaves_checkpoint_to_host(now) {
+                return;
+            }
+            match self.replica.take_checkpoint(out) {
+                Some(it) => self.snapshots.take(it, digest_of::<H>(self.replica.bytes_of(&it))),
+                None => self.snapshots.note_too_large(self.replica.applied().entry.index),
+            }
         } else if self.snapshots.is_state_too_large()
             && (!self.replica.overflows()
                 || self.uses_log(Fill::Full)
@@ -180,6 +248,16 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             // Normal commands may have made the state smaller before the log was full.
             self.snapshots.measure_again(&self.replica);
         }
+    }
+
+    /// Whether the snapshot of a large state is on its way to the disk, which takes many election timeouts.
+    pub(super) fn is_storing_large_state(&self) -> bool {
+        #[cfg(feature = "alloc")]
+        let is_large = |it: Taken| !self.replica.is_small(it.snapshot.size.into());
+        #[cfg(not(feature = "alloc"))]
+        let is_large = |_| false;
+        self.snapshots.taken.filter(|it| !it.is_stored).is_some_and(is_large)
+            || self.snapshots.host_deadline().is_some()
     }
 
     pub(super) fn lacks_checkpoint(&self) -> bool {

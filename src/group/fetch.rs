@@ -378,6 +378,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Whether the newest certified state is on its way to this member's disk.
     pub(super) fn is_storing_state(&self) -> bool {
         self.snapshots.holds(self.checkpoint())
+            || self.snapshots.is_encoded_at(&self.checkpoint().at)
     }
 
     /// Fetches the newest certified state, if it is newer than what this member has. Otherwise waits for the disk, or for the council

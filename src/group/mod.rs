@@ -91,6 +91,8 @@ mod fetch;
 mod forged;
 mod input;
 mod interruption;
+#[cfg(feature = "alloc")]
+mod large;
 mod leader;
 mod older;
 mod opening;
@@ -119,6 +121,8 @@ pub use clients::{Clients, Listed, Listing, OFFERED, Offer};
 pub use degraded::Degraded;
 pub use fetch::{Fetch, Segment};
 pub use input::Input;
+#[cfg(feature = "alloc")]
+pub(crate) use large::EncodedCheckpoint;
 pub use older::HeldBack;
 pub use opening::{COMMANDS, Checkpoint, Critical, OPERATOR, Opening, client_of, lister_of};
 pub use output::Output;

@@ -105,13 +105,16 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
 
     /// Whether this member wishes the epoch to end. If the state is too large, the next epoch cannot shorten the log. A long log is
     /// no reason then, and the room for openings is left to critical commands.
+    ///
+    /// Nor is it a reason while the member stores a large state. Each member leaves once it has stored its own, and the others would
+    /// replace a leader that is the first. This way `f + 1` members leave together, and the rest is no quorum.
     pub(super) fn wishes_to_close(&self) -> bool {
         let is_too_large = self.snapshots.is_state_too_large();
         if is_too_large && self.uses_log(Fill::Full) {
             return false;
         }
         let impatient_at = self.progress.impatient_at(self.election_timeout());
-        (self.has_reached(Fill::TooLong) && !is_too_large)
+        (self.has_reached(Fill::TooLong) && !is_too_large && !self.is_storing_large_state())
             || self.epoch.is_asked_to_close()
             || self.is_state_wanted()
             || self.follows_a_liar()

@@ -127,6 +127,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             self.epoch.campaign_at(),
             self.interruption.deadline(),
             self.word_due(),
+            self.snapshots.host_deadline(),
         ];
         let wakes_at = timers.into_iter().flatten().min();
         self.schedule = Schedule { steady, wakes_at, has_ticks, ..self.schedule };

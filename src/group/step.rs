@@ -190,7 +190,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             self.fetch_state(now, out);
         }
         self.answer_early_fetches(now, out);
-        self.take_checkpoint(out);
+        self.take_checkpoint(now, out);
         self.certified.hash::<S, H>(&self.replica);
         self.watch_time(now, out);
         self.hand_over_in_doubt(now, out)?;

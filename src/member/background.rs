@@ -1,16 +1,15 @@
-//! Lets the host encode large snapshots beside its loop. The [replica](Replica::freezing) decides when one is due.
+//! Lets the host encode large snapshots beside its loop. The [replica](Replica::freezing) decides when one is due, or in a
+//! hybrid member the group.
 
 use super::encoded::Encoded;
 use super::mode::Context;
 use super::{Member, Mode, State, Status, log};
 use crate::bounded::List;
+use crate::group::EncodedCheckpoint;
 use crate::machine::{Collect, Refused};
-use crate::replica::{self, Replica};
+use crate::replica::{self, HOST_PATIENCE, Replica};
 use crate::time::Instant;
 use core::fmt;
-
-/// After so many election timeouts, a member encodes the snapshot itself that its host has not given back.
-const PATIENCE: u64 = 64;
 
 /// A clone of a member's state, from [`Member::freeze`].
 ///
@@ -26,15 +25,34 @@ const PATIENCE: u64 = 64;
 /// ```
 pub struct Frozen<S: State> {
     run: u64,
-    overdue: u64,
+    purpose: Purpose,
     parts: replica::Frozen<Encoded<S>>,
+}
+
+/// Adds the digest by which a hybrid group certifies a state.
+type AddDigest = fn(replica::Encoded) -> EncodedCheckpoint;
+
+enum Purpose {
+    Replica { overdue: u64 },
+    Checkpoint(AddDigest),
+}
+
+/// The state of a hybrid member at a checkpoint.
+pub(super) struct FrozenCheckpoint<S: State> {
+    pub(super) parts: replica::Frozen<Encoded<S>>,
+    pub(super) hash: AddDigest,
 }
 
 impl<S: State> Frozen<S> {
     /// Encodes or measures the state, on any thread.
     #[must_use]
     pub fn encode(self) -> Snapshot {
-        Snapshot { run: self.run, overdue: self.overdue, encoded: self.parts.encode() }
+        let encoded = self.parts.encode();
+        let content = match self.purpose {
+            Purpose::Replica { overdue } => Content::Replica { overdue, encoded },
+            Purpose::Checkpoint(hash) => Content::Checkpoint(hash(encoded)),
+        };
+        Snapshot { run: self.run, content }
     }
 }
 
@@ -56,8 +74,13 @@ impl<S: State> fmt::Debug for Frozen<S> {
 #[derive(Debug)]
 pub struct Snapshot {
     run: u64,
-    overdue: u64,
-    encoded: replica::Encoded,
+    content: Content,
+}
+
+#[derive(Debug)]
+enum Content {
+    Replica { overdue: u64, encoded: replica::Encoded },
+    Checkpoint(EncodedCheckpoint),
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
@@ -77,16 +100,21 @@ impl<M: Mode> Member<M> {
     /// Call this after each step, or never. Until the first call, a member encodes its snapshots within its steps. It also does so if the
     /// host has given nothing back for 64 election timeouts; a leader whose log is full refuses commands until then.
     ///
-    /// A [`Hybrid`](super::Hybrid) member always returns `None`, because its report needs the digest of the state at once.
+    /// A [`Hybrid`](super::Hybrid) member then misses that checkpoint, and encodes the next one within a step.
+    /// Critical commands wait until a checkpoint is encoded and stored.
     #[inline]
     pub fn freeze(&mut self) -> Option<Frozen<M::State>> {
         if self.status != Status::Running {
             return None;
         }
+        let run = self.own.run.number;
+        if let Some(FrozenCheckpoint { parts, hash }) = self.mode.freeze_checkpoint() {
+            return Some(Frozen { run, purpose: Purpose::Checkpoint(hash), parts });
+        }
         let replica = self.mode.replica_mut();
         replica.leave_snapshots_to_host();
         let parts = replica.freeze(|it| Some(it.clone()))?;
-        Some(Frozen { run: self.own.run.number, overdue: self.background.overdue, parts })
+        Some(Frozen { run, purpose: Purpose::Replica { overdue: self.background.overdue }, parts })
     }
 
     /// Takes what [`freeze`](Self::freeze) has begun. The next step is due at once, and begins to write it. The member drops a snapshot
@@ -98,8 +126,12 @@ impl<M: Mode> Member<M> {
         if snapshot.run != self.own.run.number {
             return Err(Refused::Meaningless);
         }
-        if snapshot.overdue == self.background.overdue {
-            self.background.adopted = Some(snapshot.encoded);
+        match snapshot.content {
+            Content::Replica { overdue, encoded } if overdue == self.background.overdue => {
+                self.background.adopted = Some(encoded);
+            }
+            Content::Replica { .. } => {}
+            Content::Checkpoint(it) => self.mode.adopt_checkpoint(it),
         }
         Ok(())
     }
@@ -121,7 +153,7 @@ impl Background {
     #[cold]
     fn take_snapshot<S: State>(&mut self, replica: &mut Replica<Encoded<S>>, cx: &mut Context<'_>) {
         let since = *self.since.get_or_insert(cx.now.mono);
-        let is_overdue = cx.now.mono.since(since) >= cx.own.config.timeout.times(PATIENCE);
+        let is_overdue = cx.now.mono.since(since) >= cx.own.config.timeout.times(HOST_PATIENCE);
         let mut outputs = List::<_, 1>::new();
         let out = &mut Collect(&mut outputs, |it| cx.event(it));
         let snapshot = match self.adopted.take() {

@@ -67,6 +67,8 @@ pub(super) struct Journal {
     shortest: usize,
     #[cfg(feature = "alloc")]
     draft: Option<draft::Draft>,
+    #[cfg(feature = "alloc")]
+    appended: Option<draft::Slices>,
     /// The numbers of the last seal, and of the last that is known to be durable.
     sealed: u64,
     durable: Option<u64>,
@@ -99,6 +101,8 @@ impl Journal {
             shortest: 0,
             #[cfg(feature = "alloc")]
             draft: None,
+            #[cfg(feature = "alloc")]
+            appended: None,
             sealed: found.last.map_or(0, |it| it.number),
             durable: None,
             image: None,

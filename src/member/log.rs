@@ -44,34 +44,71 @@ pub(super) fn replica<S: State>(raft: raft::Raft, state: Encoded<S>) -> Replica<
     Replica::with(raft, hlc::Config::default(), roster::Config::default(), state)
 }
 
-/// The snapshots in the records, in the order of their writing. One that was written in slices has only the first here.
-pub(super) fn snapshots(records: Records<'_>) -> impl Iterator<Item = Stored<'_>> {
-    records
-        .of(Kind::Snapshot)
-        .filter_map(|mut bytes| Some((Snapshot::decode(&mut bytes).ok()?, bytes)))
+/// A snapshot in the records.
+#[derive(Clone, Copy)]
+pub(super) struct Recorded<'a> {
+    pub(super) snapshot: Snapshot,
+    /// The bytes in its first record. On a board these are all.
+    first: &'a [u8],
+    later: Records<'a>,
+}
+
+impl<'a> Recorded<'a> {
+    fn slices(self) -> impl Iterator<Item = &'a [u8]> {
+        self.later.until(Kind::Snapshot, Kind::Slice)
+    }
+
+    fn is_whole(self) -> bool {
+        let length =
+            || self.slices().map(<[u8]>::len).fold(self.first.len(), usize::saturating_add);
+        IS_INLINE || length() >= self.snapshot.size as usize
+    }
+
+    fn write(self, sink: &mut dyn Sink) -> Result<(), NoRoom> {
+        sink.put(self.first)?;
+        if IS_INLINE { Ok(()) } else { self.slices().try_for_each(|it| sink.put(it)) }
+    }
+
+    #[cfg(feature = "alloc")]
+    pub(super) fn bytes(self) -> alloc::vec::Vec<u8> {
+        let mut bytes = alloc::vec::Vec::new();
+        // This sink takes any number of bytes.
+        let _ = self.write(&mut bytes);
+        bytes
+    }
+
+    #[cfg(not(feature = "alloc"))]
+    pub(super) const fn bytes(self) -> &'a [u8] {
+        self.first
+    }
+}
+
+/// The whole snapshots in the records, in the order of their writing.
+pub(super) fn snapshots(mut records: Records<'_>) -> impl Iterator<Item = Recorded<'_>> {
+    let next = move || {
+        let mut first = records.take_next(Kind::Snapshot)?;
+        let snapshot = Snapshot::decode(&mut first).ok();
+        Some(snapshot.map(|snapshot| Recorded { snapshot, first, later: records }))
+    };
+    core::iter::from_fn(next).flatten().filter(|it| it.is_whole())
 }
 
 /// The snapshot at which the log begins.
-pub(super) fn base(records: Records<'_>) -> Option<Stored<'_>> {
+pub(super) fn base(records: Records<'_>) -> Option<Recorded<'_>> {
     let mut first = records.after(Kind::LogImage).of(Kind::LogWrite).next()?;
     let Ok(Write::Rebase { base, .. }) = Write::decode(&mut first) else { return None };
-    snapshots(records).find(|it| it.0 == base.snapshot)
+    snapshots(records).find(|it| it.snapshot == base.snapshot)
 }
 
 #[cfg_attr(not(feature = "alloc"), inline(never))]
 pub(super) fn recover<S: State>(
     replica: &mut Replica<Encoded<S>>,
-    snapshot: Option<Stored<'_>>,
+    snapshot: Option<Recorded<'_>>,
     records: Records<'_>,
 ) -> Result<(), Malformed> {
     replica.first_state().set_rules_number(super::config::FIRST_RULES);
-    if let Some((snapshot, bytes)) = snapshot {
-        let is_cut = !IS_INLINE && bytes.len() < snapshot.size as usize;
-        let read = |sink: &mut dyn Sink| {
-            sink.put(bytes)?;
-            if is_cut { records.of(Kind::Slice).try_for_each(|it| sink.put(it)) } else { Ok(()) }
-        };
-        replica.resume_from(snapshot, read).map_err(|_| Malformed)?;
+    if let Some(it) = snapshot {
+        replica.resume_from(it.snapshot, |sink| it.write(sink)).map_err(|_| Malformed)?;
     }
     for mut bytes in records.after(Kind::LogImage).of(Kind::LogWrite) {
         replica
@@ -84,12 +121,19 @@ pub(super) fn recover<S: State>(
 
 /// Writes the snapshots and the log.
 pub(super) fn image<S: State>(replica: &Replica<Encoded<S>>, cx: &mut Context<'_>) {
+    let snapshots = replica.stored_bytes().into_iter().chain(replica.pending_bytes());
     #[cfg(feature = "alloc")]
-    if let Some(snapshot) = cx.journal.drafted() {
-        let writes = replica.image().filter_map(|it| from(snapshot.boundary.index, it));
+    let snapshots = {
+        let appended = cx.journal.append_again();
+        snapshots.filter(move |it| Some(it.0) != appended)
+    };
+    #[cfg(feature = "alloc")]
+    if let Some(boundary) = cx.journal.drafted().map(|it| it.boundary.index) {
+        snapshots.filter(|it| it.0.boundary.index > boundary).for_each(|it| store(it, cx));
+        let writes = replica.image().filter_map(|it| from(boundary, it));
         return writes.for_each(|it| persist(replica, it, cx));
     }
-    replica.stored_bytes().into_iter().chain(replica.pending_bytes()).for_each(|it| store(it, cx));
+    snapshots.for_each(|it| store(it, cx));
     replica.image().for_each(|it| persist(replica, it, cx));
 }
 
@@ -127,10 +171,8 @@ pub(super) fn perform<S: State>(
             persist(replica, write, cx);
         }
         #[cfg(feature = "alloc")]
-        Output::Store { snapshot }
-            if !replica.is_small(snapshot.size.into()) && !replica.raft().has_liars() =>
-        {
-            cx.begin_draft(snapshot);
+        Output::Store { snapshot } if !replica.is_small(snapshot.size.into()) => {
+            cx.store_in_slices(replica, snapshot);
         }
         Output::Store { snapshot } => {
             cx.journal.written.snapshot = Some(snapshot);

@@ -374,6 +374,14 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
     fn send_for_proposals(&self, to: Slot, message: Encoding<'_>, cx: &mut Context<'_>) {
         self.inner.send_for_proposals(to, message, cx);
     }
+    #[cfg(feature = "alloc")]
+    fn freeze_checkpoint(&mut self) -> Option<super::background::FrozenCheckpoint<M::State>> {
+        self.inner.freeze_checkpoint()
+    }
+    #[cfg(feature = "alloc")]
+    fn adopt_checkpoint(&mut self, checkpoint: crate::group::EncodedCheckpoint) {
+        self.inner.adopt_checkpoint(checkpoint);
+    }
     fn replica_mut(&mut self) -> &mut Replica<Encoded<M::State>> {
         self.inner.replica_mut()
     }

@@ -129,6 +129,13 @@ pub(super) trait Drive<S: State, K>: Sized + BackUp<K> {
     }
     /// Ends each step: does what is due or has become possible.
     fn settle(&mut self, cx: &mut Context<'_>);
+    /// The state at a checkpoint, if the host must encode one; and what the host has made of it.
+    #[cfg(feature = "alloc")]
+    fn freeze_checkpoint(&mut self) -> Option<super::background::FrozenCheckpoint<S>> {
+        None
+    }
+    #[cfg(feature = "alloc")]
+    fn adopt_checkpoint(&mut self, _: crate::group::EncodedCheckpoint) {}
     /// As [`Replica::recall_commit`].
     fn recall_commit(&mut self, entry: EntryId, cx: &mut Context<'_>);
 

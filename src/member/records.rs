@@ -24,7 +24,7 @@ pub(super) enum Kind {
     Snapshot = 3,
     /// The stage of a founder in the explicit founding.
     Founding = 4,
-    /// In format 2: further bytes of the snapshot with which the image begins.
+    /// In format 2: further bytes of the last snapshot before it.
     Slice = 5,
     /// With Raft alone: the identity and the runs of the peers; the member's slot and its book; and why it must never run again.
     Gate = 8,
@@ -119,6 +119,20 @@ impl<'a> Records<'a> {
     /// The contents of the records of one kind.
     pub(super) fn of(mut self, kind: Kind) -> impl Iterator<Item = &'a [u8]> + Clone {
         core::iter::from_fn(move || self.skip_padding().split())
+            .filter(move |it| it.0 == kind as u8)
+            .map(|it| it.1)
+    }
+
+    /// The content of the next record of one kind. The later records remain.
+    pub(super) fn take_next(&mut self, kind: Kind) -> Option<&'a [u8]> {
+        let mut all = core::iter::from_fn(|| self.skip_padding().split());
+        all.find(|it| it.0 == kind as u8).map(|it| it.1)
+    }
+
+    /// The contents of the records of one kind, up to the first record of the kind `end`.
+    pub(super) fn until(mut self, end: Kind, kind: Kind) -> impl Iterator<Item = &'a [u8]> {
+        core::iter::from_fn(move || self.skip_padding().split())
+            .take_while(move |it| it.0 != end as u8)
             .filter(move |it| it.0 == kind as u8)
             .map(|it| it.1)
     }

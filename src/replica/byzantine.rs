@@ -20,6 +20,11 @@ impl<S: StateMachine> Replica<S> {
         self.evicted = Some(Evicted::new());
         self.timestamps.steady = self.timestamps.steady.among_liars();
         self.timestamps.marks = false;
+        // The host of a group cannot reach `freeze`.
+        #[cfg(feature = "alloc")]
+        {
+            self.encoder = super::large::Encoder::Step;
+        }
     }
 
     pub(crate) fn take_contradiction(&mut self) -> bool {

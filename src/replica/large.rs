@@ -11,6 +11,9 @@ use crate::raft::{Configuration, Snapshot};
 use crate::state_machine::{Position, StateMachine};
 use core::hash::{Hash, Hasher};
 
+/// For so many election timeouts a member waits for what its host encodes.
+pub(crate) const HOST_PATIENCE: u64 = 64;
+
 /// Who encodes the next snapshot.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Encoder {
@@ -32,7 +35,7 @@ impl Hash for Encoder {
 }
 
 /// A copy of everything that a snapshot contains. See [`Replica::freezing`].
-#[derive(Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Frozen<S: StateMachine> {
     at: Position,
     configuration: Configuration,
@@ -74,6 +77,11 @@ enum Outcome {
 }
 
 impl Encoded {
+    /// The last entry that the state had.
+    pub(crate) const fn at(&self) -> Index {
+        self.at
+    }
+
     /// The snapshot and its bytes. `None` if the state is too large, or was only measured.
     #[must_use]
     pub fn snapshot(&self) -> Option<(Snapshot, &[u8])> {
@@ -105,15 +113,20 @@ impl<S: StateMachine> Replica<S> {
         };
         let state = copy(&self.state);
         self.encoder = if state.is_some() { next } else { Encoder::Step };
-        Some(Frozen {
-            state: state?,
+        Some(Frozen { only_counts: next == Encoder::Counting, ..self.frozen(state?) })
+    }
+
+    /// The parts of a snapshot, with this copy of the state.
+    pub(crate) fn frozen(&self, state: S) -> Frozen<S> {
+        Frozen {
+            state,
             at: self.applied,
             configuration: *self.raft.log().configuration_at(self.applied.entry.index),
             sessions: self.sessions.clone(),
             roster: self.roster.clone(),
             limit: self.longest_snapshot(),
-            only_counts: next == Encoder::Counting,
-        })
+            only_counts: false,
+        }
     }
 
     /// Takes a snapshot that is durable, or that the host stores next. Returns it, unless the state was too large or only measured, or a leader's snapshot has overtaken it. Only
@@ -137,18 +150,48 @@ impl<S: StateMachine> Replica<S> {
             }
             Outcome::Bytes(bytes) => bytes,
         };
+        self.hold_encoded(at, bytes, out)
+    }
+
+    /// As [`take_checkpoint`](Self::take_checkpoint), for a state that the host has encoded.
+    pub(crate) fn adopt_checkpoint<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        encoded: Encoded,
+        out: &mut X,
+    ) -> Option<Snapshot> {
+        let Outcome::Bytes(bytes) = encoded.outcome else { return None };
+        let snapshot = self.hold_encoded(encoded.at, bytes, out)?;
+        out.push(Output::Store { snapshot });
+        Some(snapshot)
+    }
+
+    fn hold_encoded<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        at: Index,
+        bytes: Option<SnapshotBytes>,
+        out: &mut X,
+    ) -> Option<Snapshot> {
         let snapshot = bytes.as_ref().map(SnapshotBytes::snapshot);
         self.note_snapshot(at, snapshot.map(|it| it.size), out);
         self.pending_snapshot = bytes;
         snapshot
     }
 
+    /// Whether the next snapshot is small, as far as the last one and the log show. `founded` is the size of the first state.
+    fn expects_small_snapshot(&self, founded: usize) -> bool {
+        let last = self.raft.snapshot().map_or(founded as u64, |it| it.size.into());
+        self.is_small(self.window.bytes().saturating_add(last))
+    }
+
+    /// Whether the host would encode a checkpoint now. `founded` is the size of the first state.
+    pub(crate) fn may_leave_checkpoint_to_host(&self, founded: usize) -> bool {
+        self.encoder != Encoder::Step && !self.expects_small_snapshot(founded)
+    }
+
     /// Asks the host for the next snapshot, if that is not small. Returns whether the host encodes it.
     pub(super) fn leaves_snapshot_to_host(&mut self) -> bool {
-        let last = self.raft.snapshot().map_or(0, |it| it.size);
-        let is_small = self.is_small(self.window.bytes().saturating_add(last.into()));
         self.encoder = match self.encoder {
-            Encoder::Host if is_small => Encoder::Host,
+            Encoder::Host if self.expects_small_snapshot(0) => Encoder::Host,
             Encoder::Host | Encoder::CountIsDue => Encoder::Due,
             Encoder::Counting => Encoder::CountingAndDue,
             other => other,
@@ -158,7 +201,7 @@ impl<S: StateMachine> Replica<S> {
 
     /// Asks the host to measure a state whose snapshots are rare. Returns whether the host does so.
     pub(super) fn leaves_count_to_host(&mut self) -> bool {
-        if !self.raft.is_lengthened() || self.raft.has_liars() {
+        if !self.raft.is_lengthened() {
             return false;
         }
         if self.encoder == Encoder::Host {

@@ -111,6 +111,8 @@ pub use entry::{Body, Entry, Request};
 pub use header::Header;
 pub use input::Input;
 #[cfg(feature = "alloc")]
+pub(crate) use large::HOST_PATIENCE;
+#[cfg(feature = "alloc")]
 pub use large::{Encoded, Frozen};
 pub use output::Output;
 #[cfg(feature = "alloc")]
@@ -131,7 +133,7 @@ use crate::time::{Instant, Now, Span};
 use entry::Window;
 use evicted::Evicted;
 use session::Sessions;
-use snapshot::SnapshotBytes;
+pub(crate) use snapshot::SnapshotBytes;
 use timestamps::Timestamps;
 
 /// The configuration of a replica.
@@ -233,7 +235,7 @@ pub struct Replica<S: StateMachine> {
     now: Instant,
     from_raft: FromRaft,
     /// The durable snapshot at the log start, to be sent to followers.
-    stored_snapshot: Option<SnapshotBytes>,
+    stored_snapshot: Option<snapshot::StoredSnapshot>,
     /// A snapshot that is being received or stored.
     pending_snapshot: Option<SnapshotBytes>,
     #[cfg(feature = "alloc")]

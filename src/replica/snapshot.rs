@@ -35,11 +35,17 @@ pub(super) fn configuration_of(
 
 /// A snapshot with its bytes, or with those received so far.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub(super) struct SnapshotBytes {
+pub(crate) struct SnapshotBytes {
     snapshot: Snapshot,
     bytes: List<u8, { limits::LONGEST_SNAPSHOT }>,
     gaps: Gaps,
 }
+
+/// The snapshot at the log start. A hybrid member keeps it a little longer than its replica, and a copy of a large one would stall it.
+#[cfg(feature = "alloc")]
+pub(crate) type StoredSnapshot = crate::bounded::Shared<SnapshotBytes>;
+#[cfg(not(feature = "alloc"))]
+pub(super) type StoredSnapshot = SnapshotBytes;
 
 impl SnapshotBytes {
     /// A snapshot without its bytes.
@@ -70,18 +76,18 @@ impl SnapshotBytes {
     }
 
     /// A snapshot from its bytes alone.
-    pub(super) fn of(bytes: &[u8]) -> Option<Self> {
+    pub(crate) fn of(bytes: &[u8]) -> Option<Self> {
         let boundary = EntryId::decode(&mut &*bytes).ok()?;
         let size = u32::try_from(bytes.len()).ok()?;
         let mut held = Self::empty(Snapshot { boundary, size, digest: digest(bytes) });
         held.extend(bytes).is_ok().then_some(held)
     }
 
-    pub(super) const fn snapshot(&self) -> Snapshot {
+    pub(crate) const fn snapshot(&self) -> Snapshot {
         self.snapshot
     }
 
-    pub(super) fn bytes(&self) -> &[u8] {
+    pub(crate) fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 
@@ -124,18 +130,37 @@ impl<S: StateMachine> Replica<S> {
         next.map_or(&[], |next| &next.bytes)
     }
 
-    /// The same, or `None` if the replica has dropped that snapshot.
+    /// The same, also for the snapshot at the log start. `None` if the replica has dropped it.
     #[cfg(feature = "alloc")]
     pub(crate) fn whole_bytes_of(&self, snapshot: &Snapshot) -> Option<&[u8]> {
-        let next = self.pending_snapshot.as_ref()?;
-        (next.snapshot == *snapshot && next.is_complete()).then_some(&next.bytes)
+        let mut both = self.pending_bytes().into_iter().chain(self.stored_bytes());
+        both.find(|it| it.0 == *snapshot).map(|it| it.1)
+    }
+
+    /// The snapshot at the log start, without a copy.
+    #[cfg(feature = "alloc")]
+    pub(crate) fn share_stored(&self) -> Option<StoredSnapshot> {
+        self.stored_snapshot.clone()
+    }
+
+    /// Makes the pending snapshot the one at the log start.
+    fn promote_snapshot(&mut self) {
+        #[cfg(feature = "alloc")]
+        {
+            self.stored_snapshot = self.pending_snapshot.take().map(StoredSnapshot::new);
+        }
+        #[cfg(not(feature = "alloc"))]
+        {
+            core::mem::swap(&mut self.stored_snapshot, &mut self.pending_snapshot);
+            self.pending_snapshot = None;
+        }
     }
 
     /// At least about so many bytes are in the snapshots and the entries. An entry weighs more than its encoding.
     #[cfg(feature = "alloc")]
     pub(crate) fn bytes_in_image(&self) -> u64 {
         let pending = self.pending_snapshot.as_ref().filter(|it| it.is_complete());
-        let snapshots = self.stored_snapshot.iter().chain(pending);
+        let snapshots = self.stored_snapshot.as_deref().into_iter().chain(pending);
         snapshots
             .map(|it| it.snapshot.size.into())
             .fold(self.window.bytes() / 2, u64::saturating_add)
@@ -143,7 +168,8 @@ impl<S: StateMachine> Replica<S> {
 
     /// The snapshot that the host has been told to store, while the log does not begin there.
     pub(crate) fn pending_bytes(&self) -> Option<(Snapshot, &[u8])> {
-        let whole = self.pending_snapshot.as_ref().filter(|it| it.is_intact());
+        // Its digest was checked when its last byte came.
+        let whole = self.pending_snapshot.as_ref().filter(|it| it.is_complete());
         whole.map(|it| (it.snapshot, &*it.bytes))
     }
 
@@ -301,10 +327,11 @@ impl<S: StateMachine> Replica<S> {
         snapshot: Snapshot,
         read: impl FnOnce(&mut dyn Sink) -> Result<(), NoRoom>,
     ) -> Result<(), RecoverError> {
-        let held = self.stored_snapshot.insert(SnapshotBytes::empty(snapshot));
+        let held = self.pending_snapshot.insert(SnapshotBytes::empty(snapshot));
         read(&mut held.bytes).map_err(|NoRoom| RecoverError::Snapshot)?;
         let base = held.is_intact().then(|| held.base().ok()).flatten();
         self.raft.begin_after(base.ok_or(RecoverError::Snapshot)?);
+        self.promote_snapshot();
         self.window = Window::new(snapshot.boundary.index);
         self.restore().map_err(|Malformed| RecoverError::Snapshot)
     }
@@ -408,7 +435,7 @@ impl<S: StateMachine> Replica<S> {
         let stepped = self.step_raft(now, raft::Input::Stored(base), Source::Nothing, out);
         let is_start = stepped.is_ok() && self.raft.log().start() == snapshot.boundary;
         if is_start {
-            core::mem::swap(&mut self.stored_snapshot, &mut self.pending_snapshot);
+            self.promote_snapshot();
             #[cfg(feature = "alloc")]
             self.follow_stored_snapshot();
         }

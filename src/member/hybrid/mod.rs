@@ -1,6 +1,8 @@
 //! A member with Raft and PBFT: a [`Group`], and the member of the council that governs it.
 
 mod admission;
+#[cfg(feature = "alloc")]
+mod background;
 mod backup;
 mod checks;
 mod constitution;
@@ -108,6 +110,8 @@ pub struct Hybrid<S: State, K: Keys> {
     second: queries::Second<S>,
     #[cfg(feature = "alloc")]
     former: Option<former::Former>,
+    #[cfg(feature = "alloc")]
+    job: Option<background::Job<S>>,
 }
 
 /// How far a member takes part.
@@ -159,13 +163,16 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         if !self.has_log() {
             return Err(Refused::NotLeader { leader: None });
         }
-        step_group(
+        let result = step_group(
             &mut self.group,
             (self.council.council().state(), &mut self.errands),
             input,
             new,
             cx,
-        )
+        );
+        #[cfg(feature = "alloc")]
+        self.clone_for_host();
+        result
     }
 
     /// Tells the group what the council has decided, and gives it the time.
@@ -185,6 +192,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 &mut NewEntries::default(),
                 cx,
             );
+            #[cfg(feature = "alloc")]
+            self.clone_for_host();
         }
         if let Some(input) = self.wiring.accuse(self.council.council().pbft().accused()) {
             let _ = self.step(input, cx);
@@ -339,6 +348,10 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
     }
 
     fn settle(&mut self, cx: &mut Context<'_>) {
+        #[cfg(feature = "alloc")]
+        if self.must_end_job() {
+            self.end_job(cx);
+        }
         self.take_gathered(cx);
         for _ in 0..TURNS {
             self.advance_phase(cx);
@@ -363,12 +376,26 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
         self.release_former(cx);
     }
 
+    #[cfg(feature = "alloc")]
+    fn freeze_checkpoint(&mut self) -> Option<super::background::FrozenCheckpoint<S>> {
+        self.hand_job_to_host()
+    }
+
+    #[cfg(feature = "alloc")]
+    fn adopt_checkpoint(&mut self, checkpoint: group::EncodedCheckpoint) {
+        self.take_job_from_host(checkpoint);
+    }
+
     fn recall_commit(&mut self, entry: EntryId, cx: &mut Context<'_>) {
         self.group.recall_commit(entry);
         let _ = self.step(group::Input::Tick, cx);
     }
 
     fn deadline(&self) -> Option<Instant> {
+        #[cfg(feature = "alloc")]
+        if self.must_end_job() {
+            return Some(Instant::ORIGIN);
+        }
         let own = match &self.phase {
             Phase::Outside(it) => return Some(it.due()),
             Phase::Asking(it) => return Some(it.deadline()),

@@ -211,6 +211,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             second: super::queries::Second::new(),
             #[cfg(feature = "alloc")]
             former: None,
+            #[cfg(feature = "alloc")]
+            job: None,
             agreement: own.config.agreement::<S, _>(me),
             errands: Errands::default(),
             fragments: Fragments::new(),
@@ -242,9 +244,10 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         self.group.found().map_err(ConfigError::Hybrid)?;
         self.group.ask_for_time();
         let start = self.group.replica().raft().log().start().index;
-        if let Some(newer) = log::snapshots(records).last().filter(|it| it.0.boundary.index > start)
-        {
-            apart(|| self.group.hold_snapshot(newer.1));
+        let last = log::snapshots(records).last();
+        if let Some(newer) = last.filter(|it| it.snapshot.boundary.index > start) {
+            let bytes = &newer.bytes();
+            apart(|| self.group.hold_snapshot(bytes));
         }
         #[cfg(feature = "alloc")]
         self.recover_former(&own.config, records);

@@ -126,7 +126,7 @@ impl<S: State> Raft<S> {
 
     pub(super) fn recover_replica(&mut self, records: Records<'_>) -> Result<(), Malformed> {
         let replica = &mut self.replica;
-        let newest = log::snapshots(records).max_by_key(|it| it.0.boundary.index);
+        let newest = log::snapshots(records).max_by_key(|it| it.snapshot.boundary.index);
         log::recover(replica, newest, records)?;
         replica.reuse_founders_slots();
         Ok(())

@@ -1,8 +1,9 @@
 //! Large states: the length of the log, snapshots that are written over several steps, and those that the host encodes.
 
 use super::*;
-use quorate::__private::sandbox::{Fuse, Note, Tamper};
+use quorate::__private::sandbox::{Fuse, Note, Processor, Tamper};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
+use quorate::id::Term;
 use quorate::member::client::Refusal;
 use quorate::member::{Bytes, Config, Input, Output};
 use quorate::rules::Policy;
@@ -241,14 +242,20 @@ fn a_snapshot_of_the_leader_replaces_a_draft() {
 
 /// Three members whose hosts encode snapshots, and give none back.
 fn with_stuck_encoders(seed: u64) -> Sandbox<Crashing> {
-    let mut group = running::<Crashing>(&scaled::<Crashing>(3), SIZE, seed);
+    stuck(running::<Crashing>(&scaled::<Crashing>(3), SIZE, seed))
+}
+
+/// Lets each host take a clone, and keep it.
+fn stuck<M: PaddedMode>(mut group: Sandbox<M>) -> Sandbox<M> {
     for host in &mut group.hosts {
         host.encoder.time = Some(Span::millis(5));
         host.encoder.stuck = 100;
     }
-    while group.hosts.iter().any(|it| it.encoder.clones == 0) {
+    let has_all = (0..1_000).any(|_| {
         add(&mut group, 1);
-    }
+        group.hosts.iter().all(|it| it.encoder.clones > 0)
+    });
+    assert!(has_all);
     group
 }
 
@@ -310,6 +317,88 @@ fn a_member_measures_the_state_itself_and_ignores_the_late_size_from_its_host() 
     group.hosts[0].encoder.mend();
     group.run(Span::millis(200));
     assert_eq!(group.ask(0, &Request::Normal(2)), refused);
+}
+
+#[test]
+fn normal_commands_go_on_while_the_hosts_encode_a_checkpoint_and_critical_ones_wait() {
+    let group = &mut stuck(running::<Lying>(&scaled::<Lying>(4), SIZE, 12));
+    let frozen_at = member(group, 0).applied().entry.index.number();
+    group.step_user(1, quorate::member::client::Input::Ask(&Request::Critical(1))).unwrap();
+    group.run(Span::secs(1));
+    let sum = add(group, 8);
+    assert_all_have(group, sum);
+    assert!(compactions(group, 0).is_empty());
+    group.hosts.iter_mut().for_each(|it| it.encoder.mend());
+    assert_all_have(group, sum + 1);
+    assert!((0..4).all(|at| matches!(compactions(group, at)[..], [it] if it <= frozen_at)));
+    restart_all(group);
+    assert_all_have(group, sum + 1);
+}
+
+#[test]
+fn a_hybrid_member_encodes_the_next_checkpoint_if_its_host_never_gives_one_back() {
+    let group = &mut stuck(running::<Lying>(&scaled::<Lying>(4), SIZE, 13));
+    group.run(Span::millis(150).times(60));
+    assert!(compactions(group, 0).is_empty());
+    group.run(Span::millis(150).times(12));
+    assert!((0..4).all(|at| compactions(group, at).len() == 1));
+    // The late results change nothing.
+    group.hosts.iter_mut().for_each(|it| it.encoder.mend());
+    let sum = add(group, 10);
+    restart_all(group);
+    assert_all_have(group, sum);
+    assert!((0..4).all(|at| compactions(group, at).len() == 1));
+}
+
+/// The elections and changes of the view while five members take six snapshots. Encoding one takes up to 1 s, and writing one 800 ms.
+fn elections_with_slow_snapshots<M: PaddedMode>(seed: u64) -> usize {
+    let group = &mut running::<M>(&scaled::<M>(5), 400_000, seed);
+    for host in &mut group.hosts {
+        host.processor = Processor { byte: Span::micros(2), ..Processor::IDEAL };
+        host.encoder.time = Some(Span::secs(1));
+    }
+    while compactions(group, 0).len() < 6 {
+        add(group, 20);
+    }
+    let is_election = |note: &Note<_>| match note {
+        // Each opening gives its leader the first term of the epoch.
+        Note::Output(Output::Event(Event::Campaigning { term })) => {
+            Term::of_epoch(term.epoch()).next() != Some(*term)
+        }
+        Note::Output(Output::Event(Event::ViewLeft { .. })) => true,
+        _ => false,
+    };
+    group.notes.iter().flatten().filter(|it| is_election(&it.1)).count()
+}
+
+#[test]
+fn snapshots_that_take_many_election_timeouts_cause_no_election() {
+    for seed in 0..3 {
+        assert_eq!(elections_with_slow_snapshots::<Crashing>(seed), 0, "{seed}");
+        assert_eq!(elections_with_slow_snapshots::<Lying>(seed), 0, "{seed}");
+    }
+}
+
+#[test]
+fn a_hybrid_group_loses_nothing_if_all_end_during_a_checkpoint_or_the_image_after_it() {
+    let mut drafts = 0;
+    for millis in (0..240).step_by(15) {
+        let group = &mut running::<Lying>(&scaled::<Lying>(4), 40_000, millis);
+        for host in &mut group.hosts {
+            host.encoder.time = Some(Span::millis(5));
+            host.sync_time = Span::millis(5);
+        }
+        let mut sum = 0;
+        while group.hosts[0].encoder.clones < 3 {
+            sum = add(group, 1);
+        }
+        group.run(Span::millis(millis));
+        drafts += usize::from(lengths(group, 0).iter().all(|it| *it > 0));
+        restart_all(group);
+        assert_all_have(group, sum);
+        assert_eq!(group.ask(0, &Request::Critical(1)), Ok(Outcome::Done(sum + 1)));
+    }
+    assert!(drafts > 0);
 }
 
 #[test]
