@@ -24,8 +24,8 @@ use crate::replica::Replica;
 use crate::state_machine::StateMachine;
 use core::mem::swap;
 
-/// The bytes of a slice.
-const SLICE: usize = 4 << 20;
+/// The bytes of a slice. On a busy machine, the step and the sync of 4 MiB each took longer than an election timeout.
+const SLICE: usize = 1 << 20;
 /// A member that is scaled down writes so many bytes, or more if a snapshot would have more than so many slices.
 const SCALED_SLICE: usize = 256;
 const SCALED_SLICES: usize = 32;

@@ -145,7 +145,7 @@ fn a_follower_with_a_short_log_lets_a_restarted_leader_with_a_long_one_commit() 
 }
 
 #[test]
-fn a_large_snapshot_is_written_once_and_in_slices_of_4_mib() {
+fn a_large_snapshot_is_written_once_and_in_slices_of_1_mib() {
     let size = 9 << 20;
     let config = Sandbox::<Crashing>::config(1).with_limits(SMALL);
     let group = &mut running::<Crashing>(&config, size, 4);
@@ -156,7 +156,7 @@ fn a_large_snapshot_is_written_once_and_in_slices_of_4_mib() {
         group.advance(group.now.mono.after(Span::millis(1)));
     }
     seen.dedup();
-    assert!(seen.iter().any(|it| it >> 20 == 8), "{seen:?}");
+    assert!(seen.iter().any(|it| it >> 20 == 7), "{seen:?}");
     assert!(lengths(group, 0).iter().sum::<usize>() < size + 4_096);
     restart_all(group);
     assert_eq!(add(group, 1), sum + 1);
