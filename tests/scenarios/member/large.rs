@@ -360,6 +360,10 @@ fn elections_with_slow_snapshots<M: PaddedMode>(seed: u64) -> usize {
     while compactions(group, 0).len() < 6 {
         add(group, 20);
     }
+    elections(group)
+}
+
+fn elections(group: &Sandbox<impl PaddedMode>) -> usize {
     let is_election = |note: &Note<_>| match note {
         // Each opening gives its leader the first term of the epoch.
         Note::Output(Output::Event(Event::Campaigning { term })) => {
@@ -377,6 +381,17 @@ fn snapshots_that_take_many_election_timeouts_cause_no_election() {
         assert_eq!(elections_with_slow_snapshots::<Crashing>(seed), 0, "{seed}");
         assert_eq!(elections_with_slow_snapshots::<Lying>(seed), 0, "{seed}");
     }
+}
+
+#[test]
+fn a_leader_stays_if_it_is_the_first_to_store_a_checkpoint() {
+    let group = &mut stuck(running::<Lying>(&scaled::<Lying>(4), SIZE, 14));
+    group.run(Span::millis(100));
+    let at = leader(group);
+    group.hosts[at].encoder.mend();
+    group.run(Span::secs(2));
+    assert_eq!(leader(group), at);
+    assert_eq!(elections(group), 0);
 }
 
 #[test]
