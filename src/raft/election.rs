@@ -168,7 +168,7 @@ impl Raft {
     /// term, and step down at once. With a longer log it may be [needed](Self::is_electable), or be a voter by an entry that this member lacks.
     fn is_dispensable(&self, candidate: Slot, last: EntryId) -> bool {
         let is_voter = self.configuration().electorate().contains(candidate);
-        !is_voter && last == self.log.last() && self.is_electable()
+        !is_voter && last == self.log.last() && self.may_campaign()
     }
 
     pub(super) fn on_pre_vote(&self, from: Slot, proposed: Term, last: EntryId) -> Message {

@@ -236,6 +236,29 @@ fn a_voter_does_not_elect_a_removed_member_that_has_no_more_entries() {
     assert_eq!([c.machine(0).term(), c.machine(1).term()], [Term::new(1); 2]);
 }
 
+#[test]
+fn a_voter_whose_log_has_no_room_for_a_term_elects_a_removed_member() {
+    let mut c = Group::of(2);
+    for _ in 0..BOARD.runs {
+        c.restart(0);
+        c.elect(0);
+        c.compact(0);
+    }
+    c.ask(0, simple(&c, 0, &[remove(0)])).unwrap();
+    c.tick(0);
+    assert!(c.deliver(0, 1));
+    c.flights.clear();
+    assert_eq!(c.last(0), c.last(1));
+    // The voter forgets what is committed, so it cannot compact until a leader tells it.
+    c.restart(1);
+    c.restart(0);
+    for _ in 0..20 {
+        c.pass(Span::millis(100));
+        c.compact(1);
+    }
+    assert!(c.machine(1).leads(), "{}", c.story());
+}
+
 // etcd#10998, sofa-jraft#940: a member refused to vote because it did not know that it was a voter, or did
 // not know the candidate.
 #[test]
