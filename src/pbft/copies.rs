@@ -33,6 +33,9 @@ pub(super) const BURST: usize = 16;
 /// After so many probes without an answer, a member retransmits anyway.
 const MOST_PROBES: u8 = 3;
 
+/// For so many timeouts a measured queue counts without another probe.
+const QUEUE_LIFE: u64 = 4;
+
 /// What the probes have shown of a way.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum Speed {
@@ -143,6 +146,20 @@ impl Pbft {
     pub(crate) fn has_fast_ways(&self) -> bool {
         let has = |speed| self.heard.iter().any(|it| it.way.speed == speed);
         has(Speed::Fast) && !has(Speed::Slow)
+    }
+
+    /// Forgets what the probes have shown of slow ways that have long needed none. Otherwise a queue that has ended would set the pace until
+    /// many more messages were lost.
+    #[cold]
+    pub(super) fn forget_old_queues(&mut self) {
+        let since = self.now.before(self.config.timeout.times(QUEUE_LIFE));
+        for Heard { way, .. } in self.heard.iter_mut() {
+            if way.speed == Speed::Slow && way.retry.due() < since {
+                way.retry = Way::new(&self.config).retry;
+                way.speed = Speed::Unknown;
+            }
+        }
+        self.pace.set_queue(self.common_queue(), &self.config);
     }
 
     /// The longest queue that the ways to `f + 1` members have. One of these is correct.

@@ -15,7 +15,7 @@
 //! **Statuses yield to queues.** While the ways to `f + 1` members have queues, each wait is at least [`QUEUES`] times as long as these, up to a
 //! timeout. A status goes to all members, and each answers with a probe. Five of them in each timeout take half of a narrow link, so the votes
 //! queue up, requests become overdue, and the view changes add to the load. A link that is only long has no queue, and `f` liars cannot feign
-//! one. As in LEDBAT (RFC 6817), the queue is the usual delay less the shortest one.
+//! one. As in LEDBAT (RFC 6817), the queue is the usual delay less the shortest one. A way that needs no probe for some timeouts has no queue.
 
 use super::Config;
 use crate::pace::Retry;
@@ -112,6 +112,11 @@ impl Pace {
     /// Takes how long messages wait in queues.
     pub(super) fn set_queue(&mut self, queue: Span, config: &Config) {
         self.least = Brief::of(queue.times(QUEUES).min(config.timeout));
+    }
+
+    /// Whether queues make the statuses rarer.
+    pub(super) fn yields(&self, config: &Config) -> bool {
+        self.least.span() > config.resend
     }
 
     /// Something has changed.

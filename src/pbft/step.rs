@@ -108,6 +108,9 @@ impl Pbft {
         let seen = self.now;
         self.now = seen.max(now.mono);
         self.wall = now.wall;
+        if self.pace.yields(&self.config) {
+            self.forget_old_queues();
+        }
         let Some(due) = self.deadline().filter(|_| self.pace.due().is_some()) else {
             // In the first step: send the status at once, so that messages from before a restart
             // are retransmitted.

@@ -104,8 +104,7 @@ fn a_repeated_status_costs_no_check() {
 }
 
 /// The critical commands that one client gets done in ten seconds, on a fast network that loses a tenth of the datagrams.
-fn answers_despite_loss(seed: u64) -> u64 {
-    let mut group = started(Span::millis(150), seed);
+fn answers_despite_loss(mut group: Group) -> u64 {
     time_of(&mut group, &Request::Critical(add()));
     group.faults = Faults { lost: 100, ..Faults::default() };
     let end = group.now.mono.after(Span::secs(10));
@@ -119,7 +118,7 @@ fn answers_despite_loss(seed: u64) -> u64 {
 
 #[test]
 fn loss_on_a_fast_network_does_not_make_repetitions_rarer() {
-    let answers: u64 = (0..24).map(answers_despite_loss).sum();
+    let answers: u64 = (0..24).map(|it| answers_despite_loss(started(Span::millis(150), it))).sum();
     assert!(answers > 970, "{answers}");
 }
 
@@ -146,4 +145,27 @@ fn answers_of_seven(seed: u64) -> u64 {
 fn statuses_leave_a_narrow_link_to_the_votes() {
     let answers: u64 = (0..3).map(answers_of_seven).sum();
     assert!(answers > 25, "{answers}");
+}
+
+/// A group whose messages were late and lost for a while, half a minute ago.
+fn after_congestion(seed: u64) -> Group {
+    let mut group = started(Span::millis(150), seed);
+    time_of(&mut group, &Request::Critical(add()));
+    group.run(Span::secs(1));
+    group.hosts.iter_mut().for_each(|it| it.link.latency = Span::millis(80));
+    group.faults = Faults { lost: 100, ..Faults::default() };
+    for _ in 0..200 {
+        let _ = group.step_user(1, Input::Ask(&Request::Critical(add())));
+        group.run(Span::millis(100));
+    }
+    group.hosts.iter_mut().for_each(|it| it.link = Link::IDEAL);
+    group.faults = Faults::default();
+    group.run(Span::secs(30));
+    group
+}
+
+#[test]
+fn queues_that_have_ended_do_not_make_repetitions_rarer() {
+    let answers: u64 = (0..4).map(after_congestion).map(answers_despite_loss).sum();
+    assert!(answers > 120, "{answers}");
 }
