@@ -41,6 +41,8 @@ fn main() -> Result {
         began: Instant::now(),
     };
     (1..=5).try_for_each(|id| group.start(id, "found"))?;
+    // A group begins with the rules of the last release. It takes the newest ones, which a replacement needs, once all have agreed.
+    group.wait_until_all("upgraded", "true")?;
     let leader = group.leader()?;
     group.say("five processes found a group: 1, 3 and 5 on threads, 2 and 4 on tokio");
 

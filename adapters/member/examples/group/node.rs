@@ -3,6 +3,7 @@
 use crate::Result;
 use crate::setup::Setup;
 use quorate::id::NodeId;
+use quorate::rules::RulesNumber;
 use quorate_member::{Builder, Files, Frames, Inbox, Peer, Runtime, Tcp, Transport};
 use std::fs::File;
 use std::io;
@@ -42,6 +43,12 @@ pub(crate) fn run(setup: &Setup, id: u64, beginning: &str) -> Result {
                     Vec::from_iter(member.status().wait()?.voters.iter().map(|it| it.number()));
                 voters.sort_unstable();
                 println!("{voters:?}");
+            }
+            ["upgraded"] => {
+                println!(
+                    "{}",
+                    member.inspect(|it| it.rules_number()).wait()? == RulesNumber::NEWEST
+                )
             }
             ["degraded"] => println!("{}", member.inspect(|it| it.is_degraded()).wait()?),
             ["visitors"] => {
