@@ -219,7 +219,7 @@ fn no_entry_is_written_as_the_beginning_of_another() {
         entries.extend(bodies.map(|body| Entry { stamp, body }));
     }
     for before in &entries {
-        let mut all = Vec::from_iter(entries.iter().map(|it| (Vec::new(), it)));
+        let mut all: Vec<_> = entries.iter().map(|it| (Vec::new(), it)).collect();
         all.iter_mut().for_each(|(bytes, entry)| write_after(before, entry, bytes).unwrap());
         all.sort_by(|one, other| one.0.cmp(&other.0));
         assert!(all.is_sorted_by(|one, next| one.1 == next.1 || !next.0.starts_with(&one.0)));
