@@ -38,11 +38,12 @@ fn lookup_backoff(failing: Span) -> Span {
 }
 
 /// Within this time every node that knows this address tries it again, unless its last attempt still hangs. The only founder of a group waits
-/// so long, because nodes that have joined it may run.
+/// so long, because nodes that have joined it may run. A name counts twice, because the attempts before a look-up put it off.
 pub(crate) fn longest_pause(address: &str) -> Span {
     let long = Span::secs(3_600);
     let is_name = address.parse::<SocketAddr>().is_err();
-    backoff(long).plus(STAGGER).plus(if is_name { lookup_backoff(long) } else { Span::ZERO })
+    let lookups = if is_name { lookup_backoff(long).times(2) } else { Span::ZERO };
+    backoff(long).plus(STAGGER).plus(lookups)
 }
 
 /// How long a step may take after so many timeouts with these nodes: twice the usual time in every second round, four times in every
