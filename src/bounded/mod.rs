@@ -37,6 +37,8 @@ pub(crate) use request_queue::RequestQueue;
 pub use ring::Ring;
 pub(crate) use scratch::Scratch;
 pub(crate) use shared::Shared;
+#[cfg(feature = "alloc")]
+pub(crate) use shared::share_in_place_of;
 #[cfg(not(all(feature = "alloc", target_has_atomic = "ptr")))]
 pub(crate) use tree::Tree as Pages;
 pub use tree::Tree;

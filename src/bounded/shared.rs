@@ -25,3 +25,19 @@ const _: () = {
         }
     }
 };
+
+/// Shares a value. It takes the allocation of a former one that has no other owner.
+#[cfg(all(feature = "alloc", target_has_atomic = "ptr"))]
+pub(crate) fn share_in_place_of<T>(former: Option<Shared<T>>, value: T) -> Shared<T> {
+    let Some(mut shared) = former else { return Shared::new(value) };
+    match Shared::get_mut(&mut shared) {
+        Some(place) => *place = value,
+        None => shared = Shared::new(value),
+    }
+    shared
+}
+
+#[cfg(all(feature = "alloc", not(target_has_atomic = "ptr")))]
+pub(crate) fn share_in_place_of<T>(_: Option<Shared<T>>, value: T) -> Shared<T> {
+    Shared::new(value)
+}

@@ -147,7 +147,9 @@ impl<S: StateMachine> Replica<S> {
     fn promote_snapshot(&mut self) {
         #[cfg(feature = "alloc")]
         {
-            self.stored_snapshot = self.pending_snapshot.take().map(StoredSnapshot::new);
+            let former = self.stored_snapshot.take();
+            let next = self.pending_snapshot.take();
+            self.stored_snapshot = next.map(|it| crate::bounded::share_in_place_of(former, it));
         }
         #[cfg(not(feature = "alloc"))]
         {
