@@ -307,7 +307,8 @@ impl Disks {
                 _ => None,
             }));
             let done = log.perform(tasks.into_iter())?;
-            let recalled = asked.into_iter().map(|it| (it, log.recall(it))).collect();
+            let recalled = asked.into_iter().map(|it| Ok((it, log.recall(it)?)));
+            let recalled = recalled.collect::<Logged<_>>()?;
             for task in accepted {
                 if let shared_log::Task::AcceptCopy(data) = task {
                     platform.accept_copy(&data);

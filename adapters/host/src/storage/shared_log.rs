@@ -15,9 +15,10 @@
 
 use super::asides::{self, Asides};
 use super::store::{self, DiskFailed, Done, OpenError};
-use crate::disk::log::{Log, Options, Record};
+use crate::disk::log::{Log, Options, Place, Record};
 use crate::disk::{Disk, origin};
 use crate::sorted::{SortedMap, SortedSet};
+use crate::wire::frame;
 use quorate::id::{EntryId, GroupId};
 use quorate::raft::{Receipt, Snapshot};
 use serde::{Deserialize, Serialize};
@@ -36,6 +37,8 @@ const SLACK: u64 = 3;
 const AT_ONCE: usize = 16;
 /// The most bytes that they have together, unless one of them has more.
 const BYTES_AT_ONCE: u64 = 4 << 20;
+/// The room that stays after a longer record was put together.
+const USUAL_RECORD: usize = 64 << 10;
 
 /// The settings of a node's log.
 #[must_use]
@@ -170,6 +173,8 @@ pub struct SharedLog<D: Disk> {
     oldest: u64,
     /// The groups that the host was asked to write anew.
     asked: SortedSet<GroupId>,
+    /// Where each record is put together.
+    record: Vec<u8>,
 }
 
 impl<D: Disk> fmt::Debug for SharedLog<D> {
@@ -186,9 +191,9 @@ impl<D: Disk> SharedLog<D> {
     pub fn open(disk: D, options: Options) -> Result<(Self, Contents), OpenError> {
         let mut index = Index::default();
         let mut is_understood = true;
-        let (log, length) = Log::open_measuring(disk, options, |segment, record| {
+        let (log, length) = Log::open_measuring(disk, options, |place, record| {
             let (Record::Base(bytes) | Record::Batch(bytes)) = record;
-            let is_of_group = index.take(segment, bytes);
+            let is_of_group = index.take(place, bytes);
             is_understood &= is_of_group.is_some();
             is_of_group == Some(true)
         })
@@ -196,7 +201,7 @@ impl<D: Disk> SharedLog<D> {
         if !is_understood {
             return Err(OpenError::Record);
         }
-        let Index { needs, groups, known, view, asides, oldest } = index;
+        let Index { needs, groups, known, view, asides, lists, oldest } = index;
         let last = log.last();
         let contents = Contents {
             boot: log.boots(),
@@ -204,7 +209,7 @@ impl<D: Disk> SharedLog<D> {
             length,
             known: known.clone().map(|it| it.1),
             view: view.clone().map(|it| it.1),
-            asides: asides.up_to(u64::MAX),
+            asides: lists,
             groups,
         };
         let needed = needs.values().map(Needs::bytes).sum();
@@ -222,6 +227,7 @@ impl<D: Disk> SharedLog<D> {
                 asides,
                 oldest,
                 asked: SortedSet::new(),
+                record: Vec::new(),
             },
             contents,
         ))
@@ -294,10 +300,29 @@ impl<D: Disk> SharedLog<D> {
         replaces: bool,
         records: &[Vec<u8>],
     ) -> Result<(), DiskFailed> {
-        let encoded = asides::encode(records);
-        self.append(Head::Aside(key, replaces), &[&encoded])?;
-        self.asides.take(self.log.segment(), key, replaces, &encoded);
+        let place = self.write(Head::Aside(key, replaces), |to| asides::encode(records, to))?;
+        if replaces {
+            self.asides.remove(key);
+        }
+        if !records.is_empty() {
+            self.asides.push(key, place);
+        }
         Ok(())
+    }
+
+    /// Reads the lists whose records are at these places. All of them must be durable.
+    fn read_asides(&self, places: Vec<Place>) -> Result<asides::Records, DiskFailed> {
+        let mut lists = asides::Records::new();
+        let mut is_understood = true;
+        let mut take = |batch: &[u8]| {
+            let (Head::Aside(key, _), rest) = postcard::take_from_bytes(batch).ok()? else {
+                return None;
+            };
+            lists.entry(key).or_default().extend(asides::decode(rest)?);
+            Some(())
+        };
+        self.log.reread(places, |it| is_understood &= take(it).is_some()).map_err(failed)?;
+        if is_understood { Ok(lists) } else { Err(failed(OpenError::Record)) }
     }
 
     fn forget(&mut self, group: GroupId) {
@@ -307,8 +332,8 @@ impl<D: Disk> SharedLog<D> {
     }
 
     /// See [`Task::Recall`].
-    pub(crate) fn recall(&self, group: GroupId) -> asides::Records {
-        self.asides.of(group)
+    pub(crate) fn recall(&self, group: GroupId) -> Result<asides::Records, DiskFailed> {
+        self.read_asides(self.asides.of(group))
     }
 
     /// The number of the last durable record.
@@ -355,7 +380,7 @@ impl<D: Disk> SharedLog<D> {
             if self.view.0 <= oldest && !self.view.1.is_empty() {
                 self.store_view(self.view.1.clone(), &[])?;
             }
-            for (key, records) in self.asides.up_to(oldest) {
+            for (key, records) in self.read_asides(self.asides.up_to(oldest))? {
                 self.store_aside(key, true, &records)?;
             }
             let needed = self.needs.values().map(Needs::since).fold(self.asides.since(), u64::min);
@@ -375,13 +400,20 @@ impl<D: Disk> SharedLog<D> {
             && bytes > self.needed.saturating_add(self.asides.bytes).saturating_mul(SLACK)
     }
 
+    /// Appends a record whose bytes `fill` adds to its head.
+    fn write(&mut self, head: Head, fill: impl FnOnce(&mut Vec<u8>)) -> Result<Place, DiskFailed> {
+        frame::append(&head, &mut self.record).map_err(failed)?;
+        fill(&mut self.record);
+        let place = self.log.append_located(&self.record).map_err(failed);
+        self.record.clear();
+        self.record.shrink_to(USUAL_RECORD);
+        place
+    }
+
     fn append(&mut self, head: Head, parts: &[&[u8]]) -> Result<(), DiskFailed> {
-        let room =
-            Vec::with_capacity(parts.iter().map(|it| it.len()).sum::<usize>() + size_of::<Head>());
-        let mut record = postcard::to_extend(&head, room).map_err(failed)?;
-        parts.iter().for_each(|part| record.extend_from_slice(part));
-        self.log.append(&record).map_err(failed)?;
-        let (segment, bytes) = (self.log.segment(), record.len() as u64);
+        let place = self.write(head, |to| parts.iter().for_each(|it| to.extend_from_slice(it)))?;
+        let segment = place.segment;
+        let bytes = place.bytes();
         match head {
             Head::Known => self.known.0 = segment,
             Head::View => self.view.0 = segment,
@@ -431,12 +463,14 @@ struct Index {
     known: Option<(u64, Vec<u8>)>,
     view: Option<(u64, Vec<u8>)>,
     asides: Asides,
+    lists: asides::Records,
     oldest: Option<u64>,
 }
 
 impl Index {
     /// Takes the next record, and returns whether it belongs to a group. `None` if it is not understood.
-    fn take(&mut self, segment: u64, record: &[u8]) -> Option<bool> {
+    fn take(&mut self, place: Place, record: &[u8]) -> Option<bool> {
+        let segment = place.segment;
         self.oldest.get_or_insert(segment);
         let (head, rest) = postcard::take_from_bytes::<Head>(record).ok()?;
         let group = match head {
@@ -454,7 +488,15 @@ impl Index {
                 return Some(false);
             }
             Head::Aside(key, replaces) => {
-                self.asides.take(segment, key, replaces, rest)?;
+                let records = asides::decode(rest)?;
+                if replaces {
+                    self.asides.remove(key);
+                    self.lists.remove(&key);
+                }
+                if !records.is_empty() {
+                    self.asides.push(key, place);
+                    self.lists.entry(key).or_default().extend(records);
+                }
                 return Some(false);
             }
             Head::Remove(group) => {

@@ -73,10 +73,12 @@ mod append;
 mod error;
 mod record;
 mod recovery;
+mod reread;
 mod segment;
 
 pub use error::Error;
 pub use recovery::{Record, Recovered};
+pub(crate) use reread::Place;
 pub use segment::prepare;
 pub(crate) use segment::{Absence, absence};
 

@@ -2,7 +2,7 @@
 
 use super::record::{self, Found, Kind};
 use super::segment::Absence;
-use super::{Error, Log, Options, segment};
+use super::{Error, Log, Options, Place, segment};
 use crate::disk::Disk;
 use std::collections::VecDeque;
 
@@ -53,11 +53,11 @@ impl<D: Disk> Log<D> {
         options: Options,
         mut replay: impl FnMut(u64, Record<'_>),
     ) -> Result<(Self, Recovered), Error> {
-        let mut replay = |segment, record: Record<'_>| (replay(segment, record), true).1;
+        let mut replay = |at: Place, record: Record<'_>| (replay(at.segment, record), true).1;
         Self::recover(disk, options, &mut replay, false).map(|(log, found, _)| (log, found))
     }
 
-    /// Like [`open_located`](Self::open_located). Also returns the log's *length*, which is the number of a record.
+    /// Like [`open`](Self::open), and also passes where each record is. Also returns the log's *length*, which is the number of a record.
     ///
     /// `replay` says whether a record *counts*. If one that counts was written since the log was last opened, the length is the number of
     /// the last record. Otherwise it is the length that the last opening returned. So opening a log does not make it longer.
@@ -65,7 +65,7 @@ impl<D: Disk> Log<D> {
     pub(crate) fn open_measuring(
         disk: D,
         options: Options,
-        mut replay: impl FnMut(u64, Record<'_>) -> bool,
+        mut replay: impl FnMut(Place, Record<'_>) -> bool,
     ) -> Result<(Self, u64), Error> {
         Self::recover(disk, options, &mut replay, true).map(|(log, _, length)| (log, length))
     }
@@ -74,7 +74,7 @@ impl<D: Disk> Log<D> {
     fn recover(
         disk: D,
         options: Options,
-        mut replay: &mut dyn FnMut(u64, Record<'_>) -> bool,
+        mut replay: &mut dyn FnMut(Place, Record<'_>) -> bool,
         notes_length: bool,
     ) -> Result<(Self, Recovered, u64), Error> {
         // The names of existing segments may not be durable yet, and everything that follows depends on them.
@@ -202,7 +202,7 @@ impl<F> Tail<F> {
 fn read<D: Disk>(
     disk: &D,
     Chain { first, later, unless_trimmed }: Chain<D::File>,
-    replay: &mut impl FnMut(u64, Record<'_>) -> bool,
+    replay: &mut impl FnMut(Place, Record<'_>) -> bool,
 ) -> Result<Tail<D::File>, Error> {
     let oldest = first.1.identity;
     let reader = Reader::at(&first.1);
@@ -237,7 +237,7 @@ fn read_segment<D: Disk>(
     disk: &D,
     (file, header): Segment<D::File>,
     mut reader: Reader,
-    replay: &mut impl FnMut(u64, Record<'_>) -> bool,
+    replay: &mut impl FnMut(Place, Record<'_>) -> bool,
 ) -> Result<Tail<D::File>, Error> {
     let Ok(length) = usize::try_from(header.length) else {
         let why = "the file is larger than this machine's memory";
@@ -318,7 +318,7 @@ impl Reader {
         &mut self,
         bytes: &[u8],
         segment: &segment::Header,
-        replay: &mut impl FnMut(u64, Record<'_>) -> bool,
+        replay: &mut impl FnMut(Place, Record<'_>) -> bool,
     ) {
         let seed = segment.seed();
         self.synced = self.synced.max(segment.synced);
@@ -338,7 +338,7 @@ impl Reader {
         &mut self,
         segment: u64,
         found: &Found<'_>,
-        replay: &mut impl FnMut(u64, Record<'_>) -> bool,
+        replay: &mut impl FnMut(Place, Record<'_>) -> bool,
     ) {
         let header = found.header;
         self.boot = self.boot.max(header.boot);
@@ -347,14 +347,16 @@ impl Reader {
         while self.unsynced.front().is_some_and(|(sequence, _)| *sequence <= self.synced) {
             self.unsynced.pop_front();
         }
+        let length = found.payload.len() as u32;
+        let place = Place { segment, offset: self.offset as u64, length };
         match header.kind {
             Kind::Batch => {
-                let counts = replay(segment, Record::Batch(found.payload));
+                let counts = replay(place, Record::Batch(found.payload));
                 self.length = self.length.filter(|_| !counts);
                 self.recovered.batches = self.recovered.batches.saturating_add(1);
             }
             Kind::Base => {
-                replay(segment, Record::Base(found.payload));
+                replay(place, Record::Base(found.payload));
                 self.length = None;
                 self.recovered.base = true;
             }
