@@ -127,11 +127,16 @@ pub mod __private {
         pub use crate::member::sandbox::*;
     }
 
+    #[cfg(feature = "alloc")]
+    pub use crate::replica::memory::LogMemory;
+
     pub mod merging {
         pub use crate::group::degraded::hosting::*;
     }
 
     pub mod node {
+        #[cfg(feature = "alloc")]
+        pub use crate::node::memory::{shorten_log, shrink_log};
         pub use crate::node::timeout::set_election_timeout;
     }
 

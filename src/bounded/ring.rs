@@ -142,6 +142,14 @@ impl<T, const N: usize> Ring<T, N> {
         self.len = self.len.min(from);
     }
 
+    /// Frees the unused cells, if they are more than growing has left.
+    #[cfg(feature = "alloc")]
+    pub(crate) fn shrink(&mut self) {
+        if self.cells.len() > self.len.saturating_mul(2) {
+            core::mem::take(self).move_from(0, self);
+        }
+    }
+
     /// The elements, first to last.
     pub fn iter(&self) -> impl Iterator<Item = &T> + Clone {
         self.range(0, self.len)

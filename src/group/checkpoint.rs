@@ -83,11 +83,34 @@ pub(super) struct Snapshots {
     /// How many of this member's snapshots in a row were not certified, up to [`UNCERTIFIED`].
     uncertified: u8,
     pub(super) host: Host,
+    /// The host [wants](super::wiring::shorten_log) the log to begin at this entry or later.
+    #[cfg(feature = "alloc")]
+    pub(super) shortens_to: crate::bounded::Unhashed<Index>,
 }
 
 impl Snapshots {
-    pub(super) const NONE: Self =
-        Self { taken: None, wanted_epoch: 0, too_large_at: None, uncertified: 0, host: Host::Idle };
+    pub(super) const NONE: Self = Self {
+        taken: None,
+        wanted_epoch: 0,
+        too_large_at: None,
+        uncertified: 0,
+        host: Host::Idle,
+        #[cfg(feature = "alloc")]
+        shortens_to: crate::bounded::Unhashed(Index::ZERO),
+    };
+
+    /// The entry that the next certified state should have. Once the states differ, further attempts would only use up the room for openings.
+    #[cfg_attr(
+        not(feature = "alloc"),
+        expect(clippy::unused_self, reason = "a board has one group")
+    )]
+    const fn wanted_entry(&self) -> Index {
+        #[cfg(feature = "alloc")]
+        if self.uncertified < UNCERTIFIED && !self.is_state_too_large() {
+            return self.shortens_to.0;
+        }
+        Index::ZERO
+    }
 
     /// Holds a snapshot that is on the disk from before a restart, if it is intact.
     pub(super) fn recover(&mut self, snapshot: Option<Snapshot>, state: Digest) {
@@ -205,11 +228,22 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             && !self.snapshots.is_state_too_large()
     }
 
+    /// Whether the host waits for a shorter log. A member that catches up goes first, and a liar may have sent the entry that is meant.
+    pub(super) fn is_shortening(&self) -> bool {
+        let wanted = self.snapshots.wanted_entry();
+        self.checkpoint().at.entry.index < wanted
+            && wanted <= self.replica.raft().log().last().index
+            && self.serving.lagging(self.schedule.now()).is_none()
+    }
+
     /// Whether the next opening should be a checkpoint.
     pub(super) fn needs_checkpoint(&self) -> bool {
         let opening = self.opening();
         let is_on_its_way = opening.is_checkpoint && !self.snapshots.is_too_old(opening.epoch);
+        let shortens =
+            opening.is_checkpoint && opening.end.entry.index >= self.snapshots.wanted_entry();
         (self.has_reached(Fill::Long) && !self.expects_compaction())
+            || (self.is_shortening() && !shortens)
             || (self.is_state_wanted() && !is_on_its_way)
     }
 

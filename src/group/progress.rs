@@ -114,7 +114,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             return false;
         }
         let impatient_at = self.progress.impatient_at(self.election_timeout());
-        (self.has_reached(Fill::TooLong) && !is_too_large && !self.is_storing_large_state())
+        let is_long = self.has_reached(Fill::TooLong) || self.is_shortening();
+        (is_long && !is_too_large && !self.is_storing_large_state())
             || self.epoch.is_asked_to_close()
             || self.is_state_wanted()
             || self.follows_a_liar()

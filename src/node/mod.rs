@@ -57,6 +57,8 @@ mod groups;
 #[cfg(feature = "alloc")]
 mod large;
 mod lifecycle;
+#[cfg(feature = "alloc")]
+pub(crate) mod memory;
 mod message;
 #[cfg(feature = "alloc")]
 mod owned;

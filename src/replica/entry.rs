@@ -337,6 +337,19 @@ impl<C> Window<C> {
         self.retired = Retired(Some(former.into()));
     }
 
+    /// About how many bytes the entries take in memory. A command that is longer than its cell owns the rest.
+    #[cfg(feature = "alloc")]
+    pub(super) fn memory(&self) -> u64 {
+        self.bytes().max(self.len().saturating_mul(size_of::<SizedEntry<C>>()) as u64)
+    }
+
+    /// Frees the room of entries that are gone. A replica at rest takes no step that would free the retired ones.
+    #[cfg(feature = "alloc")]
+    pub(super) fn shrink(&mut self) {
+        self.entries.shrink();
+        self.free_some();
+    }
+
     /// Frees some of the retired entries. Call this in each step.
     #[cfg(feature = "alloc")]
     #[inline(always)]

@@ -87,6 +87,8 @@ mod large;
 mod length;
 mod log_bytes;
 mod members;
+#[cfg(feature = "alloc")]
+pub(crate) mod memory;
 mod output;
 #[cfg(feature = "alloc")]
 mod owned;

@@ -3,8 +3,12 @@
 //! A host steps both machines, and asks [`Wiring`] after each step what the other one must hear.
 
 mod gathering;
+#[cfg(feature = "alloc")]
+mod memory;
 mod states;
 
+#[cfg(feature = "alloc")]
+pub use memory::{shorten_log, shrink_log};
 pub use states::{Place, StateChunk};
 
 use super::{

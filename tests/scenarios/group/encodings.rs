@@ -1,7 +1,11 @@
 //! Members whose equal states encode to different bytes.
 
 use super::world::{SMALL, World};
+use quorate::__private::wiring::shorten_log;
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
+use quorate::group::Input;
+use quorate::id::Index;
+use quorate::limits::Limits;
 use quorate::{Event, Position, StateMachine};
 use std::cell::Cell;
 
@@ -54,4 +58,32 @@ fn a_member_whose_state_differs_from_the_certified_one_says_so() {
 #[test]
 fn members_with_equal_encodings_say_nothing() {
     assert_eq!(who_tells([0; 4], 4 * SMALL.entries), [false; 4]);
+}
+
+/// The epoch, and whether the logs are shorter, after all hosts have asked for that whenever they were not.
+fn after_asking(marks: [u8; 4]) -> (u32, [bool; 4]) {
+    MARKS.set(u32::from_le_bytes(marks));
+    let mut world = World::new(Limits { runs: 64, ..SMALL }, marked);
+    for _ in 0..10 {
+        world.submit(1);
+        world.run(100);
+    }
+    let is_short = |world: &World<Marked>, at: usize| {
+        world.groups[at].replica().raft().log().start().index > Index::ZERO
+    };
+    for _ in 0..60 {
+        for at in 0..4 {
+            if !is_short(&world, at) && shorten_log(&mut world.groups[at]) {
+                world.step(at, Input::Tick);
+            }
+        }
+        world.run(500);
+    }
+    (world.groups[0].opening().epoch, [0, 1, 2, 3].map(|at| is_short(&world, at)))
+}
+
+#[test]
+fn a_host_gets_a_shorter_log_with_two_epochs_and_members_whose_states_differ_give_that_up() {
+    assert_eq!(after_asking([0; 4]), (2, [true; 4]));
+    assert_eq!(after_asking([0, 1, 2, 3]), (7, [false; 4]));
 }

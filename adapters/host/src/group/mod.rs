@@ -9,6 +9,7 @@ pub(crate) mod degraded;
 pub mod hybrid;
 #[doc(hidden)]
 pub mod hybrid_cluster;
+pub(crate) mod log_budget;
 pub mod raft;
 pub(crate) mod raft_member;
 pub(crate) mod running;

@@ -17,6 +17,7 @@ use crate::group::cluster::known::{Known, Life};
 use crate::group::cluster::refounding::Refounding;
 use crate::group::cluster::rules::Raising;
 use crate::group::cluster::view::{Stored, View};
+use crate::group::log_budget::{BUDGET, LogBudget};
 use crate::logging::{Level, Line};
 use crate::service::Service;
 use crate::storage::asides;
@@ -103,6 +104,7 @@ pub(crate) fn open_in<S: Service, P: Platform>(
     let disks = (folder, disk, Options { segment_bytes, salt: platform.random() });
     let chosen = (platform.limits(LIMITS), [platform.random(), platform.random()]);
     let mut opened = recover((config, is_server), disks, chosen, state)?;
+    opened.driver.log_budget = LogBudget::new(platform.log_budget(BUDGET));
     let is_new = !opened.known.takes_part && !opened.driver.has_entries();
     if config.explicit_founding && is_new && opened.driver.view.is_founder && config.join.is_empty()
     {

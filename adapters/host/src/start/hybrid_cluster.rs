@@ -17,6 +17,7 @@ use crate::group::hybrid::{
     AllAccepted, CouncilClock, Generation, GroupCore, Lifecycle, Rules, StartError,
 };
 use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory};
+use crate::group::log_budget::{BUDGET, LogBudget};
 use crate::group::raft::driver::Driver;
 use crate::service::Service;
 use crate::service::rules::Policy;
@@ -66,6 +67,7 @@ pub(crate) struct Own {
     pub(crate) id: MemberId,
     address: Address,
     limits: Limits,
+    pub(crate) log_budget: LogBudget,
     policy: Policy,
     degraded: degraded::Config,
     /// The boot number of the last replica that was recovered. A replica is recovered again when its members change.
@@ -147,6 +149,7 @@ pub(crate) fn open<P: Platform>(
             runs: 4 * LIMITS.runs,
             ..LIMITS
         }),
+        log_budget: LogBudget::new(platform.log_budget(BUDGET)),
         policy: settings.rules,
         degraded: paced(settings.degraded, election_timeout(config)),
         boot: contents.boot << 32,

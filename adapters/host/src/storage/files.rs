@@ -131,7 +131,7 @@ where
 }
 
 /// How many bytes an entry usually takes at most.
-const USUAL_ENTRY: usize = 64;
+pub(crate) const USUAL_ENTRY: usize = 64;
 
 /// So many items, which are encoded as a list without being collected.
 struct Listed<F>(usize, F);

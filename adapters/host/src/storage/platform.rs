@@ -74,6 +74,12 @@ pub trait Platform: Clone + Send + Sync + 'static {
         usual
     }
 
+    /// The bytes that the logs of all groups may take in memory. With fewer, a short run reaches them.
+    #[doc(hidden)]
+    fn log_budget(&self, usual: u64) -> u64 {
+        usual
+    }
+
     /// Whether a new folder lacks the file `steady`, so that a simulator reaches the code for upgraded groups.
     #[doc(hidden)]
     fn begins_folders_as_older_programs(&self) -> bool {

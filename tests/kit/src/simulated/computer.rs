@@ -33,6 +33,8 @@ pub struct State {
     pub boot: Option<(u64, Wall)>,
     /// Changes the limits of a replica.
     pub limits: fn(Limits) -> Limits,
+    /// The bytes for the logs of all groups in memory, unless they are the usual ones.
+    pub log_budget: Option<u64>,
     pub names: BTreeMap<String, Vec<SocketAddr>>,
     /// Writes to paths that contain this fail, or panic.
     pub fails: Option<&'static str>,
@@ -69,6 +71,7 @@ impl Computer {
             is_upgraded: false,
             boot: None,
             limits: |it| it,
+            log_budget: None,
             names: BTreeMap::new(),
             fails: None,
             panics: None,
@@ -217,6 +220,10 @@ impl Platform for Computer {
 
     fn limits(&self, usual: Limits) -> Limits {
         (self.state().limits)(usual)
+    }
+
+    fn log_budget(&self, usual: u64) -> u64 {
+        self.state().log_budget.unwrap_or(usual)
     }
 
     fn segment_bytes(&self, _: u64) -> u64 {

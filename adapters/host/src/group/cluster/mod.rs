@@ -72,6 +72,7 @@ mod lifecycle;
 mod liveness;
 pub(crate) mod map;
 mod members;
+mod memory;
 mod moves;
 mod node_view;
 mod observing;

@@ -67,6 +67,14 @@ impl<S: Service> Default for Queues<S> {
     }
 }
 
+impl<S: Service> Queues<S> {
+    /// Frees the buffers that a burst has left.
+    pub(super) fn shrink(&mut self) {
+        self.messages.shrink_to_fit();
+        self.requests.shrink_to_fit();
+    }
+}
+
 /// What waits in all groups.
 #[derive(Default)]
 pub(super) struct Backlog {

@@ -160,6 +160,14 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
         quorate::__private::wiring::set_election_timeout(&mut self.group, now, timeout);
     }
 
+    pub(crate) fn shrink_log(&mut self) -> quorate::__private::LogMemory {
+        quorate::__private::wiring::shrink_log(&mut self.group)
+    }
+
+    pub(crate) fn shorten_log(&mut self) -> bool {
+        quorate::__private::wiring::shorten_log(&mut self.group)
+    }
+
     pub(crate) const fn defer_commits(&mut self, defers: bool) {
         self.group.defer_commits(defers);
     }

@@ -62,7 +62,7 @@ pub(crate) use council_clock::CouncilClock;
 pub use error::StartError;
 pub use generation::{Generation, MEMBERS_CHANGED, Present, Search, council_of, present_council};
 pub(crate) use lifecycle::Lifecycle;
-pub(crate) use member::{AllAccepted, HybridMember};
+pub(crate) use member::{AllAccepted, HybridMember, LogPacket};
 pub use member::{Effect, Packet, PacketRewriter};
 pub use reads::Certified;
 pub use rules::{Decided, Epoch, Rules};

@@ -56,6 +56,8 @@ pub(crate) enum Action<P> {
 /// What it tells others.
 pub(crate) enum Said<P> {
     Packet(Members, P),
+    /// The frame of a [`Packet::Log`].
+    Log(Members, Arc<[u8]>),
     /// A frame for the client of normal commands on this connection.
     Frame(u64, Vec<u8>),
     Reply(Arc<Reply>),
@@ -105,6 +107,20 @@ impl<S: Service<Command: Codec>> ServedMember<S> {
         Self { group, member, lifecycle, inbox: Inbox::new(), effects }
     }
 
+    /// A node that has lost its disk could contradict its former votes, and report a log that lacks what it acknowledged.
+    fn takes_part(&self) -> bool {
+        self.member.steady.is_some() || !self.member.council.doubts_node()
+    }
+
+    /// Takes the frame of a [`Packet::Log`].
+    pub(crate) fn receive_log(&mut self, now: Now, from: Slot, frame: &[u8]) {
+        if self.takes_part()
+            && let Some(event) = self.member.receive_log(now, from, frame, &mut self.effects)
+        {
+            self.inbox.events.push(event);
+        }
+    }
+
     /// Takes a packet, or returns it if its signatures must be checked. Without `has_room`, messages of Raft count as lost.
     pub(crate) fn receive(
         &mut self,
@@ -113,9 +129,7 @@ impl<S: Service<Command: Codec>> ServedMember<S> {
         packet: Packet<S::Command>,
         has_room: bool,
     ) -> Option<council::Packet> {
-        // A node that has lost its disk could contradict its former votes, and report a log that lacks what it acknowledged.
-        let takes_part =
-            has_room && (self.member.steady.is_some() || !self.member.council.doubts_node());
+        let takes_part = has_room && self.takes_part();
         match packet {
             Packet::Council(packet) => return Some(packet),
             _ if !takes_part && packet.held_back().is_none() => {}
@@ -187,7 +201,7 @@ impl<S: Service<Command: Codec>> ServedMember<S> {
                 Output::Reply(to, frame) => out(Action::Say(Said::Frame(to, frame))),
                 Output::Send(first, frame) => {
                     let to = Output::receivers(first, &frame, &mut outputs);
-                    out(Action::Say(Said::Packet(to, pack(Packet::Log(frame.to_vec())))));
+                    out(Action::Say(Said::Log(to, frame)));
                 }
                 // The charter says who the members are.
                 Output::Connect(_) | Output::Disconnect => {}

@@ -19,11 +19,12 @@ pub(crate) enum Carried {
 /// One item: its group, what it carries, and its bytes.
 pub(crate) type Item<'a> = (GroupId, Carried, &'a [u8]);
 
-/// Appends an item to the body of a frame.
-pub(crate) fn push(body: &mut Vec<u8>, (group, carried, bytes): Item<'_>) {
+/// Appends an item to the body of a frame. Its bytes are those of all parts.
+pub(crate) fn push(body: &mut Vec<u8>, group: GroupId, carried: Carried, parts: &[&[u8]]) {
+    let length: usize = parts.iter().map(|it| it.len()).sum();
     // Encoding into memory cannot fail.
-    let _ = frame::append(&(group, carried, bytes.len()), body);
-    body.extend_from_slice(bytes);
+    let _ = frame::append(&(group, carried, length), body);
+    parts.iter().for_each(|it| body.extend_from_slice(it));
 }
 
 /// The items in the body of a frame. The bytes of an item are not looked at, so a bad one hides no other (K4).

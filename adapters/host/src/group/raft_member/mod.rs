@@ -122,6 +122,14 @@ impl<C, Q> Clients<C, Q> {
     pub(super) fn await_quorum(&self) -> bool {
         !self.waiting.is_empty() || !self.reading.is_empty()
     }
+
+    /// Frees the buffers that a burst has left.
+    pub(super) fn shrink(&mut self) {
+        self.submitting.shrink_to_fit();
+        self.waiting.shrink_to_fit();
+        self.collected.shrink_to_fit();
+        self.reading.shrink_to_fit();
+    }
 }
 
 impl<C, Q> Default for Clients<C, Q> {

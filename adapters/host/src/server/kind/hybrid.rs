@@ -8,7 +8,7 @@ use super::{Event, Node, raft};
 use crate::config::hybrid::Config;
 use crate::group::Stopped;
 use crate::group::hybrid::served::{Action, Said, ServedMember, Written};
-use crate::group::hybrid::{AllAccepted, PacketRewriter, Rules, Search};
+use crate::group::hybrid::{AllAccepted, LogPacket, Packet, PacketRewriter, Rules, Search};
 use crate::logging::Logger;
 use crate::server::dialer::{Attempt, Greeting, LinkId, Miss, Verdict};
 use crate::server::disks::Durable;
@@ -89,6 +89,13 @@ impl<S: Service<Command: Codec>> HybridNode<S> {
     /// After a turn that has failed, the node only answers clients of normal commands, and writes what is not the council's.
     fn perform(&mut self, io: &mut Io, has_failed: bool) {
         let Self { served, port, links, log, rewriter, .. } = self;
+        let lies = rewriter.is_some();
+        let mut send = |io: &mut Io, to, packet: Packet<S::Command>| match rewriter {
+            None => links.send(io, to, &packet, packet.is_bulk()),
+            Some(lie) => {
+                lie(to, packet).iter().for_each(|(to, it)| links.send(io, *to, it, it.is_bulk()));
+            }
+        };
         served.act(io.now, std::convert::identity, |action| match action {
             Action::Say(Said::Frame(to, frame)) => io.reply(ConnectionId::new(to), frame),
             Action::Log(task) => io.disks.log.waiting.push(task),
@@ -96,12 +103,11 @@ impl<S: Service<Command: Codec>> HybridNode<S> {
             Action::Record(record) => io.disks.records.waiting.push(record),
             Action::Line(line) => io.outputs.push(Output::Log(line)),
             _ if has_failed => {}
-            Action::Say(Said::Packet(to, packet)) => match rewriter {
-                None => links.send(io, to, &packet, packet.is_bulk()),
-                Some(lie) => lie(to, packet)
-                    .iter()
-                    .for_each(|(to, it)| links.send(io, *to, it, it.is_bulk())),
-            },
+            Action::Say(Said::Log(to, frame)) if !lies => {
+                links.send(io, to, &LogPacket::of(&frame), false);
+            }
+            Action::Say(Said::Log(to, frame)) => send(io, to, Packet::Log(frame.to_vec())),
+            Action::Say(Said::Packet(to, packet)) => send(io, to, packet),
             Action::Say(Said::Reply(reply)) => port.reply(io, &reply),
             // The member of a single group signs for itself.
             Action::Say(Said::Draft(_)) => {}

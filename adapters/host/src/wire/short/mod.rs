@@ -30,6 +30,9 @@ use serde::de::DeserializeOwned;
 /// The first byte of the short form.
 pub(crate) const MARK: u8 = 100;
 
+/// The bytes of an entry before its command.
+const RUNS: usize = 26;
+
 /// Encodes a message of a replica as a frame, in the short form if the message has one. The former content of `frame` is
 /// replaced.
 ///
@@ -114,7 +117,7 @@ fn write_commands<'a, C: Serialize + 'a>(
         let Body::Request(Request::Command { client, sequence, command }) = body else {
             return None;
         };
-        let mut runs = [0; 26];
+        let mut runs = [0; RUNS];
         put_run(&[stamp.millis() << 16 | u64::from(stamp.counter())], &mut runs);
         put_run(&[client.number(), *sequence], &mut runs[9..]);
         to.extend_from_slice(&runs);
@@ -165,6 +168,8 @@ pub(crate) fn read<C: DeserializeOwned>(
 
 fn read_commands<C: DeserializeOwned>(bytes: &[u8], into: &mut Vec<Entry<C>>) -> Option<()> {
     let (count, mut bytes) = postcard::take_from_bytes::<u32>(bytes).ok()?;
+    // Each entry has at least its two runs, so a false count reserves little.
+    into.reserve((count as usize).min(bytes.len() / RUNS));
     for _ in 0..count {
         let ([stamp], [client, sequence]) = (take_run(&mut bytes)?, take_run(&mut bytes)?);
         let (command, rest) = postcard::take_from_bytes(bytes).ok()?;

@@ -36,6 +36,7 @@ use super::spreading::Spreading;
 use super::state::{CommandOf, QueryOf, RequestOf, State};
 use super::view::View;
 use super::wire::{Batch, Frames};
+use crate::group::log_budget::{BUDGET, LogBudget};
 use crate::group::raft_member::Clients;
 use crate::observer::ClusterObserver;
 use crate::observer::health::Health;
@@ -133,6 +134,7 @@ pub struct Driver<S: Service> {
     pub(super) settings: Settings<S>,
     pub(super) groups: SortedMap<GroupId, Group<S>>,
     pub(super) backlog: Backlog,
+    pub(crate) log_budget: LogBudget,
     lateness: Lateness,
     /// The groups that may have collected reads.
     pub(super) reading: SortedSet<GroupId>,
@@ -207,6 +209,7 @@ impl<S: Service> Driver<S> {
             settings,
             groups,
             backlog: Backlog::default(),
+            log_budget: LogBudget::new(BUDGET),
             lateness: Lateness::default(),
             reading: SortedSet::new(),
             outbox: Stepped::default(),
@@ -268,6 +271,7 @@ impl<S: Service> Driver<S> {
             self.liveness.deadline(),
             self.alone.deadline(),
             self.databases.deadline(),
+            self.log_budget.deadline(),
         ];
         self.node.deadline().into_iter().chain(others.into_iter().flatten()).min()
     }
@@ -318,6 +322,9 @@ impl<S: Service> Driver<S> {
         self.spread(io);
         self.send_wishes();
         self.plan(io);
+        if self.log_budget.is_due(now.mono) {
+            self.look_at_memory(io);
+        }
         self.follow_databases(io);
         if now.mono >= self.observer.look_at {
             self.observe(io);

@@ -47,7 +47,18 @@ impl<S: Service> Driver<S> {
             self.node.step(self.now, it, &mut self.outbox.collect(&self.observer.totals))
         });
         stepping.filter(|_| is_tick).into_iter().for_each(|group| self.note_leader(group));
-        match stepping {
+        self.conclude_step(stepping, io);
+        stepped
+    }
+
+    /// Performs the outputs of a step of this group, or of the node alone.
+    #[inline]
+    pub(in crate::group::cluster) fn conclude_step(
+        &mut self,
+        group: Option<GroupId>,
+        io: &mut impl Io,
+    ) {
+        match group {
             Some(group) if S::IS_DETACHED => self.databases.stir(group),
             Some(group) => self.follow_size(group, io),
             None => {}
@@ -62,7 +73,6 @@ impl<S: Service> Driver<S> {
             }
         }
         self.outbox.outputs = outputs;
-        stepped
     }
 
     pub(in crate::group::cluster) fn perform(
@@ -83,6 +93,7 @@ impl<S: Service> Driver<S> {
             replica::Output::Persist { receipt, write } => {
                 let rebase = matches!(write, Write::Rebase { .. });
                 let record = record_of(replica, write);
+                self.log_budget.count(&record);
                 io.disk(Task::Group(group, store::Task::Write { receipt, record, rebase }));
                 self.liveness.writes_since.get_or_insert(now);
             }

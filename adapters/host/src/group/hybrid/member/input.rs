@@ -77,6 +77,27 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
             && decree.critical_commands().iter().any(is_refused)
     }
 
+    /// The event for the node that the frame of a [`Packet::Log`] is.
+    fn event_of(&self, from: Slot, frame: &[u8]) -> Option<driver::Event<S>> {
+        let message = MemberMessage::of_frame(frame, self.group).ok().or_else(|| {
+            let body = body_of(frame, Kind::Member, self.group).ok()?;
+            MemberMessage::unreadable(body).filter(|_| S::IS_APPLICATION.0)
+        })?;
+        Some(driver::Event::Member(from, message))
+    }
+
+    /// As [`receive`](Self::receive), for the frame of a [`Packet::Log`].
+    pub(crate) fn receive_log(
+        &mut self,
+        now: Now,
+        from: Slot,
+        frame: &[u8],
+        effects: &mut Vec<Effect<S::Command>>,
+    ) -> Option<driver::Event<S>> {
+        self.tell_held_back(now, from, effects);
+        self.event_of(from, frame)
+    }
+
     /// Handles any other packet of a member. Returns the event for the node that it contains, if it does.
     pub(crate) fn receive(
         &mut self,
@@ -93,13 +114,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         self.tell_held_back(now, from, effects);
         match packet {
             Packet::Council(_) => {}
-            Packet::Log(frame) => {
-                let message = MemberMessage::of_frame(&frame, self.group).ok().or_else(|| {
-                    let body = body_of(&frame, Kind::Member, self.group).ok()?;
-                    MemberMessage::unreadable(body).filter(|_| S::IS_APPLICATION.0)
-                })?;
-                return Some(driver::Event::Member(from, message));
-            }
+            Packet::Log(frame) => return self.event_of(from, &frame),
             Packet::Fetch(request) => self.feed(now, Input::Fetch { from, request }),
             Packet::Segment(segment, entries) => {
                 self.feed(now, Input::Segment { from, segment, entries: &entries })

@@ -15,6 +15,7 @@ mod steady;
 mod turns;
 
 pub(crate) use accepted::AllAccepted;
+pub(crate) use packet::LogPacket;
 pub use packet::{Packet, PacketRewriter};
 
 use super::CouncilClock;

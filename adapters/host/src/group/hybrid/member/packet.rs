@@ -40,6 +40,38 @@ impl<C> Packet<C> {
     }
 }
 
+/// The number of [`Packet::Log`] among the variants. Nearly all packets are such, so they are written and read without a copy of their frame.
+const LOG: u8 = 1;
+
+/// Is encoded as [`Packet::Log`] is.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct LogPacket<'a> {
+    variant: u8,
+    #[serde(serialize_with = "crate::wire::bytes::serialize")]
+    pub(crate) frame: &'a [u8],
+}
+
+impl<'a> LogPacket<'a> {
+    pub(crate) const fn of(frame: &'a [u8]) -> Self {
+        Self { variant: LOG, frame }
+    }
+
+    /// The packet in these bytes, if it is such.
+    pub(crate) fn from_bytes(bytes: &'a [u8]) -> Option<Self> {
+        (bytes.first() == Some(&LOG)).then_some(())?;
+        let (packet, rest) = postcard::take_from_bytes(bytes).ok()?;
+        rest.is_empty().then_some(packet)
+    }
+
+    /// Passes on its bytes, in two parts.
+    pub(crate) fn with_parts(&self, take: impl FnOnce(&[&[u8]])) {
+        // The room suffices for any length.
+        if let Ok(head) = postcard::to_slice(&(self.variant, self.frame.len()), &mut [0; 16]) {
+            take(&[head, self.frame]);
+        }
+    }
+}
+
 impl<C: Serialize + serde::de::DeserializeOwned> Packet<C> {
     /// Its bytes in an item between the nodes of a cluster.
     #[doc(hidden)]
@@ -58,3 +90,17 @@ impl<C: Serialize + serde::de::DeserializeOwned> Packet<C> {
 
 /// Replaces each packet that a member sends by any number of others: makes a lying member for demonstrations and tests.
 pub type PacketRewriter<C> = Box<dyn FnMut(Members, Packet<C>) -> Vec<(Members, Packet<C>)> + Send>;
+
+#[test]
+fn a_borrowed_frame_has_the_bytes_of_an_owned_one() {
+    for length in [0, 1, 127, 128, 70_000] {
+        let frame = vec![7; length];
+        let bytes = Packet::<()>::Log(frame.clone()).to_bytes();
+        assert_eq!(postcard::to_stdvec(&LogPacket::of(&frame)).unwrap(), bytes);
+        let mut joined = Vec::new();
+        LogPacket::of(&frame).with_parts(|it| joined = it.concat());
+        assert_eq!(joined, bytes);
+        assert_eq!(LogPacket::from_bytes(&bytes).unwrap().frame, frame);
+        assert!(LogPacket::from_bytes(&Packet::<()>::State(frame).to_bytes()).is_none());
+    }
+}

@@ -46,7 +46,7 @@ use crate::service::sealed::SEALED;
 use crate::service::{Service, rules};
 use crate::sorted::SortedMap;
 use crate::storage::backup::transfer::Kept;
-use crate::storage::files::record_of;
+use crate::storage::files::{USUAL_ENTRY, record_of};
 use crate::storage::store::{Done, Task};
 use crate::wire::address_book::Book;
 use crate::wire::diagnostics;
@@ -288,6 +288,14 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         self.clients.await_quorum()
     }
 
+    /// Frees the buffers that a burst has left.
+    pub(crate) fn shrink(&mut self) {
+        self.outbox.shrink_to_fit();
+        self.batch.shrink_to_fit();
+        self.held.shrink_to_fit();
+        self.clients.shrink();
+    }
+
     /// The address book.
     pub fn book(&self) -> &Book {
         &self.book
@@ -518,7 +526,11 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
     fn send(&self, to: Members, header: &Header, io: &mut impl Io) {
         let is_read = self.readers.include(to);
         let encode = if is_read { short::encode_into } else { short::encode_long };
-        let mut frame = Vec::with_capacity(frame::USUAL);
+        let entries = match header.message {
+            Message::Append { count, .. } => count as usize,
+            _ => 0,
+        };
+        let mut frame = Vec::with_capacity(frame::USUAL + entries * USUAL_ENTRY);
         // A message that is too large to be sent counts as lost.
         if encode(self.group, header, self.core.replica(), &mut frame).is_ok() {
             let frame = frame.into();

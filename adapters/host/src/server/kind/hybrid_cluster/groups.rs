@@ -1,6 +1,7 @@
 //! The replicas of a node: which of them it has, and which of them need a turn.
 
 mod chores;
+mod memory;
 
 use super::gate::{Gate, Line, MOST_AT_ONCE};
 use super::intake::Intake;
@@ -368,6 +369,9 @@ impl Groups {
             self.awaited.iter().take_while(|it| it.0 <= out.journal.durable).map(|it| it.1),
         );
         self.stir_due(io.now);
+        if out.own.log_budget.is_due(io.now.mono) {
+            self.look_at_memory(io.now.mono, out);
+        }
         self.served = self.stirred.len();
         let share = (REQUESTS / self.stirred.len().max(2)).max(LEAST_SHARE);
         self.share = if io.now.mono < self.asked.1 { share } else { usize::MAX };

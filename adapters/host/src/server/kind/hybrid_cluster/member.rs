@@ -11,9 +11,10 @@ use crate::group::hybrid::rules::is_critical;
 use crate::group::hybrid::served::{Action, ServedMember, Written};
 use crate::group::hybrid::waiting::Waiting;
 use crate::group::hybrid::{
-    AllAccepted, Generation, GroupHolder as _, Packet, Rules, Search, StartError,
+    AllAccepted, Generation, GroupHolder as _, LogPacket, Packet, Rules, Search, StartError,
 };
 use crate::group::hybrid_cluster::wire::Standing;
+use crate::group::log_budget::Log;
 use crate::group::raft::driver::{self, Core as _};
 use crate::group::{Stopped, earlier};
 use crate::observer::health::DiskProbe;
@@ -110,6 +111,7 @@ impl<S: Service<Command: Codec>> Recipe for RecipeFor<S> {
             held: SortedMap::new(),
             is_asked: false,
             is_swept: false,
+            was_shortened: false,
             lagging: Members::NONE,
             wishes_from: Some(Instant::ORIGIN),
             may_wish: true,
@@ -155,6 +157,10 @@ pub(super) trait AnyMember: Send {
     fn done(&mut self, now: Now, done: Written);
     /// Makes the next turn look at the time.
     fn tick(&mut self);
+    /// Frees the room that its log no longer uses, and says what remains.
+    fn shrink_log(&mut self) -> Log;
+    /// Lets it wish epochs to end until its log is short. Returns whether it has begun to.
+    fn shorten_log(&mut self) -> bool;
     fn hand_over(&mut self);
     /// Handles what has arrived. The nodes of the `silent` members are not heard. Returns `false` once it has handed over.
     fn turn(&mut self, now: Now, may: Allowance, silent: Members) -> Result<bool, Stopped>;
@@ -222,6 +228,8 @@ struct ScheduledMember<S: Service<Command: Codec>> {
     /// Whether a client or the council has had a request since it was last awake.
     is_asked: bool,
     is_swept: bool,
+    /// Whether its node has had an epoch end to shorten its log.
+    was_shortened: bool,
     /// The followers that lacked entries when this leader was last awake.
     lagging: Members,
     /// From when on it may wish an epoch to end. `None` while too many nodes are silent.
@@ -257,6 +265,12 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
 
 impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
     fn receive(&mut self, now: Now, from: Slot, bytes: &[u8], has_room: bool) -> Option<Unchecked> {
+        if let Some(LogPacket { frame, .. }) = LogPacket::from_bytes(bytes) {
+            if has_room {
+                self.served.receive_log(now, from, frame);
+            }
+            return None;
+        }
         let packet = self.served.receive(now, from, Packet::from_bytes(bytes)?, has_room)?;
         self.sift(from, packet, bytes.len())
     }
@@ -333,6 +347,26 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
     fn tick(&mut self) {
         self.is_swept = true;
         self.shrink();
+        if self.raft().is_quiesced() {
+            self.served.member.node.driver.shrink();
+        }
+    }
+
+    fn shrink_log(&mut self) -> Log {
+        let member = &mut self.served.member;
+        let memory = member.node.driver.core_mut().inner_mut().shrink_log();
+        // One wish ends no epoch, and the node of that member may be the only one that is short of memory.
+        let charter = member.council.council().state().charter();
+        let is_wanted = !charter.wishes().is_empty() && !charter.is_closing();
+        Log { group: self.served.group, memory, is_wanted }
+    }
+
+    fn shorten_log(&mut self) -> bool {
+        let has_begun = !self.is_cut_off()
+            && self.served.member.node.driver.core_mut().inner_mut().shorten_log();
+        self.is_swept |= has_begun;
+        self.was_shortened |= has_begun;
+        has_begun
     }
 
     fn awaited(&self) -> Vec<quorate::group::Seat> {
@@ -460,6 +494,7 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
             (S::MEASURES_TIME && replica.state().due().is_some())
                 || opening.commands.iter().any(|it| it.client != ClientId::ZERO)
                 || replica.raft().log().last().index.above(opening.end.entry.index) > LONG_EPOCH
+                || self.was_shortened
         };
         self.served
             .member

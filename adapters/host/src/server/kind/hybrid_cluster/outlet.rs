@@ -1,9 +1,11 @@
 //! What the replicas of a node share: its log, its frames for other nodes, and the lines for its operator.
 
+use super::member::Encoded;
 use super::round_trips::RoundTrips;
 use crate::config::hybrid::Config;
+use crate::group::hybrid::served::Action;
 use crate::group::hybrid_cluster::directory::DIRECTORY;
-use crate::group::hybrid_cluster::wire::{self, Item};
+use crate::group::hybrid_cluster::wire::{self, Carried, Item};
 use crate::observer::ClusterObserver;
 use crate::server::Io;
 use crate::server::dialer::LinkId;
@@ -40,6 +42,8 @@ pub(super) struct Outlet {
     /// What waits for its signature.
     pub(super) drafts: Vec<Drafted>,
     pub(super) liar: Option<Liar>,
+    /// Room for what one member wants in its turn.
+    pub(super) wants: Vec<Action<Encoded>>,
     /// The frames of this turn for each node, with bulk data apart. The last one is open.
     frames: SortedMap<(Slot, bool), Vec<Vec<u8>>>,
     /// The nodes that are proved to lie.
@@ -57,6 +61,7 @@ impl Outlet {
             replies,
             drafts: Vec::new(),
             liar,
+            wants: Vec::new(),
             frames,
             accused: Members::NONE,
             observer: ClusterObserver::default(),
@@ -78,25 +83,43 @@ impl Outlet {
         !io.links.is_full(LinkId::Member(node)) && self.bulk_for(node) < BULK
     }
 
-    pub(super) fn send(&mut self, nodes: Members, item: Item<'_>, is_bulk: bool) {
+    pub(super) fn send(
+        &mut self,
+        nodes: Members,
+        (group, carried, bytes): Item<'_>,
+        is_bulk: bool,
+    ) {
+        self.send_parts(nodes, group, carried, &[bytes], is_bulk);
+    }
+
+    /// Sends an item whose bytes are those of all parts.
+    pub(super) fn send_parts(
+        &mut self,
+        nodes: Members,
+        group: GroupId,
+        carried: Carried,
+        parts: &[&[u8]],
+        is_bulk: bool,
+    ) {
+        let length: usize = parts.iter().map(|it| it.len()).sum();
         for node in nodes.iter() {
             if is_bulk && self.bulk_for(node) >= BULK {
                 continue;
             }
             let frames = self.frames.entry((node, is_bulk)).or_default();
             // A frame is read only when it is whole. Several pieces of a window in one frame would leave the link idle for a round trip.
-            let is_piece = item.2.len() >= Window::SHORT as usize;
-            if is_piece || frames.last().is_none_or(|it| it.len() + item.2.len() > FRAME) {
-                frames.push(begun());
+            let is_piece = length >= Window::SHORT as usize;
+            if is_piece || frames.last().is_none_or(|it| it.len() + length > FRAME) {
+                frames.push(begun(length));
             }
-            frames.last_mut().into_iter().for_each(|it| wire::push(it, item));
+            frames.last_mut().into_iter().for_each(|it| wire::push(it, group, carried, parts));
         }
     }
 
     /// Sends the frames of this turn. Each of the `pinged` nodes gets one, even without items. Returns the nodes that have got one.
     pub(super) fn flush(&mut self, io: &mut Io, pinged: Members) -> Members {
         for node in pinged.iter() {
-            self.frames.entry((node, false)).or_insert_with(|| vec![begun()]);
+            self.frames.entry((node, false)).or_insert_with(|| vec![begun(0)]);
         }
         let reached = self.frames.keys().filter(|it| !it.1).map(|it| it.0).collect();
         for ((node, is_bulk), frames) in std::mem::take(&mut self.frames) {
@@ -123,8 +146,9 @@ impl Outlet {
     }
 }
 
-fn begun() -> Vec<u8> {
-    let mut it = Vec::new();
+/// A frame with room for an item of this length.
+fn begun(length: usize) -> Vec<u8> {
+    let mut it = Vec::with_capacity(frame::USUAL + length);
     frame::begin(&mut it);
     it
 }

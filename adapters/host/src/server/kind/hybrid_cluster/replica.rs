@@ -7,7 +7,9 @@ use super::roll_call::Clearance;
 use crate::config::hybrid::Config;
 use crate::config::hybrid_cluster::LEAST;
 use crate::group::hybrid::served::{Action, Said, Written};
-use crate::group::hybrid::{AllAccepted, Generation, MEMBERS_CHANGED, Search, StartError};
+use crate::group::hybrid::{
+    AllAccepted, Generation, LogPacket, MEMBERS_CHANGED, Search, StartError,
+};
 use crate::group::hybrid_cluster::annex::Life;
 use crate::group::hybrid_cluster::site::Site;
 use crate::group::hybrid_cluster::wire::{Carried, Standing};
@@ -21,6 +23,7 @@ use crate::storage::asides::Records;
 use crate::storage::hybrid_replica::{Place, Store, Stored};
 use crate::storage::records::Record;
 use crate::storage::shared_log::Task;
+use crate::storage::store;
 use crate::wire::connect::link_patience;
 use quorate::id::{GroupId, Members, Slot};
 use quorate::time::{Instant, Span};
@@ -283,7 +286,7 @@ impl Replica {
         match carried {
             Carried::Packet(generation) if self.generation == Some(generation) => {
                 self.start(io, out);
-                let from = self.members_at(Members::only(node)).iter().next()?;
+                let from = self.members.iter().find(|it| self.node_at(*it) == Some(node))?;
                 return self.member_mut()?.receive(io.now, from, bytes, out.has_room());
             }
             Carried::Packet(_) => {}
@@ -438,9 +441,9 @@ impl Replica {
             });
         }
         if self.promised <= out.journal.durable {
-            take(&mut self.unsaid)
-                .into_iter()
-                .for_each(|(generation, it)| self.say(io, out, generation, it));
+            let mut unsaid = take(&mut self.unsaid);
+            unsaid.drain(..).for_each(|(generation, it)| self.say(io, out, generation, it));
+            self.unsaid = unsaid;
         }
         Ok(())
     }
@@ -453,16 +456,22 @@ impl Replica {
 
     /// Gives the log what the member has to write, and keeps what it has to say.
     fn perform(&mut self, io: &mut Io, out: &mut Outlet) {
-        let (mut wants, generation, before) =
-            (Vec::new(), self.generation.unwrap_or(0), out.journal.issued);
+        let mut wants = take(&mut out.wants);
+        let generation = self.generation.unwrap_or(0);
+        let before = out.journal.issued;
         self.member_mut().into_iter().for_each(|it| it.wants(io.now, &mut wants));
-        for want in wants {
+        for want in wants.drain(..) {
             let (store, journal, mut done) = (&mut self.store, &mut out.journal, None);
             match want {
                 Action::Say(_)
                     if self.promised > journal.durable && self.unsaid.len() >= UNSAID => {}
                 Action::Say(said) => self.unsaid.push((generation, said)),
-                Action::Log(task) => done = store.log(journal, task).map(Written::Log),
+                Action::Log(task) => {
+                    if let store::Task::Write { record, .. } = &task {
+                        out.own.log_budget.count(record);
+                    }
+                    done = store.log(journal, task).map(Written::Log);
+                }
                 Action::Council(task) => {
                     done = store.council(journal, generation, task).map(Written::Council)
                 }
@@ -492,25 +501,28 @@ impl Replica {
             }
             self.awaited.extend(done.map(|it| (out.journal.issued, it)));
         }
+        out.wants = wants;
         if out.journal.issued > before {
             self.written = out.journal.issued;
         }
     }
 
     pub(super) fn say(&self, io: &mut Io, out: &mut Outlet, generation: u32, said: Said<Encoded>) {
-        match said {
-            Said::Packet(to, (bytes, is_bulk)) => {
-                let told = out
-                    .liar
-                    .as_mut()
-                    .zip(self.lies_as.as_ref())
-                    .map(|(lie, config)| lie(config, to, &bytes));
-                let truth = told.is_none().then_some((to, bytes));
-                for (to, bytes) in told.into_iter().flatten().chain(truth) {
-                    let nodes = to.iter().filter_map(|it| self.node_at(it)).collect();
-                    out.send(nodes, (self.group, Carried::Packet(generation), &bytes), is_bulk);
-                }
+        let mut send = |to: Members, parts: &[&[u8]], is_bulk| {
+            let liar = out.liar.as_mut().zip(self.lies_as.as_ref());
+            let lies = liar.map(|(lie, config)| lie(config, to, &parts.concat()));
+            let mut pass_on = |to: Members, parts: &[&[u8]]| {
+                let nodes = to.iter().filter_map(|it| self.node_at(it)).collect();
+                out.send_parts(nodes, self.group, Carried::Packet(generation), parts, is_bulk);
+            };
+            match lies {
+                None => pass_on(to, parts),
+                Some(all) => all.iter().for_each(|(to, bytes)| pass_on(*to, &[bytes])),
             }
+        };
+        match said {
+            Said::Packet(to, (bytes, is_bulk)) => send(to, &[&bytes], is_bulk),
+            Said::Log(to, frame) => LogPacket::of(&frame).with_parts(|it| send(to, it, false)),
             Said::Frame(to, frame) => io.reply(ConnectionId::new(to), frame),
             Said::Reply(reply) => out.replies.push((self.group, reply)),
             Said::Draft(draft) => out.drafts.push(((self.group, generation), draft)),
@@ -533,6 +545,7 @@ impl Replica {
     /// Makes its next turn look at the time, and frees what a burst has left.
     pub(super) fn sweep(&mut self) {
         self.awaited.shrink_to_fit();
+        self.unsaid.shrink_to_fit();
         self.member_mut().into_iter().for_each(|it| it.tick());
     }
 
