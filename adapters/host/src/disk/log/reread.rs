@@ -16,7 +16,7 @@ pub(crate) struct Place {
     pub(super) length: u32,
 }
 
-#[cfg_attr(not(feature = "node"), expect(dead_code, reason = "only nodes read batches again"))]
+#[allow(dead_code, reason = "only the feature `node` uses it")]
 impl Place {
     pub(crate) fn bytes(self) -> u64 {
         self.length.into()
@@ -32,7 +32,7 @@ impl Place {
     }
 }
 
-#[cfg_attr(not(feature = "node"), expect(dead_code, reason = "only nodes read batches again"))]
+#[allow(dead_code, reason = "only the feature `node` uses it")]
 impl<D: Disk> Log<D> {
     /// As [`append`](Self::append), and returns where the batch is.
     pub(crate) fn append_located(&mut self, payload: &[u8]) -> Result<Place, Error> {
