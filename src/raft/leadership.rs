@@ -16,11 +16,14 @@ use crate::limits;
 use crate::pace::Window;
 use crate::time::{Instant, Span};
 
+/// Stands for the round of an acknowledgement from before the group quiesced.
+const BEFORE_QUIESCENCE: u64 = u64::MAX;
+
 /// What the leader knows about one follower.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub(super) struct Progress {
-    /// The highest acknowledged index, and the round that the follower had received by then.
+    /// The highest acknowledged index, and the round that the follower had received by then. It may be [presumed](Self::is_presumed).
     pub(super) matched: Index,
     pub(super) matched_in: u64,
     /// The next index to send.
@@ -91,7 +94,7 @@ pub(super) struct Leadership {
     pub(super) lease: Lease,
     /// The group is idle and quiesced: the leader sends no heartbeats.
     pub(super) quiesced: bool,
-    /// While it is: the followers whose answers to the last round are still on their way.
+    /// While it is: the followers that have not answered the last round with the whole log.
     pub(super) late: Members,
     /// Whether the last step has left entries or chunks that a follower's window has room for.
     pub(super) can_send_more: bool,
@@ -152,6 +155,17 @@ impl Leadership {
         self.peers.fill_up_to(end, unknown);
     }
 
+    /// These followers held the log up to `last` when the group quiesced.
+    pub(super) fn presume_log(&mut self, members: Members, last: Index) {
+        for slot in members.iter() {
+            if let Some(peer) = self.peers.get_mut(slot.position()) {
+                peer.matched = last;
+                peer.matched_in = BEFORE_QUIESCENCE;
+                peer.probing = false;
+            }
+        }
+    }
+
     /// Drops the progress of all followers while the group is quiesced.
     pub(super) fn drop_progress(&mut self) {
         self.peers = List::new();
@@ -170,7 +184,7 @@ impl Leadership {
 
     /// The highest index that the follower has acknowledged.
     pub(super) fn matched(&self, slot: Slot) -> Index {
-        self.peers.get(slot.position()).map_or(Index::ZERO, |peer| peer.matched)
+        self.peers.get(slot.position()).map_or(Index::ZERO, Progress::acknowledged)
     }
 
     /// Treats every follower as just heard, and the last heartbeat as just sent.
@@ -323,12 +337,30 @@ impl Raft {
                 _ => (Pace::Replicate, under_way >= self.config.limits.window as u64),
             };
             let next = progress.next.max(self.log.start().index.next());
-            Some((slot, Peer { matched: progress.matched, next, pace, is_waiting }))
+            Some((slot, Peer { matched: progress.acknowledged(), next, pace, is_waiting }))
         })
     }
 }
 
 impl Progress {
+    /// Whether the follower has not answered since the group was quiesced. It may have died meanwhile, or got an older copy of its files.
+    /// So `matched` only says which entries are under way.
+    pub(super) const fn is_presumed(&self) -> bool {
+        self.matched_in == BEFORE_QUIESCENCE
+    }
+
+    pub(super) const fn acknowledged(&self) -> Index {
+        if self.is_presumed() { Index::ZERO } else { self.matched }
+    }
+
+    /// Forgets what was only presumed.
+    pub(super) const fn doubt(&mut self) {
+        if self.is_presumed() {
+            self.matched = Index::ZERO;
+            self.matched_in = 0;
+        }
+    }
+
     /// Begins the next catch-up round, up to `last`, if the follower has received the entries of the previous
     /// one.
     pub(super) fn update_catch_up(&mut self, last: Index, now: Instant, timeout: Span) {

@@ -4,14 +4,16 @@
 //! everything is committed, and no read or transfer waits. If so, it sends [`Message::Rest`] instead of the
 //! heartbeat, and then nothing more. A follower that agrees stops its election timer. A follower that lacks
 //! something, or has a waiting read, replies, and the reply wakes the leader. While the group is quiesced,
-//! the leader keeps no progress of its followers. After it wakes up it learns their progress as a new leader
-//! does.
+//! the leader keeps no progress of its followers. After it wakes up it presumes that they still hold the log, so
+//! it sends each entry once. It probes only a follower that was late, or that rejects an entry.
 //!
 //! **What wakes a member:** every input except a tick, a completed write, a late answer to a heartbeat, a former member's pre-vote, or a
 //! suspicion of a member that is not the leader. A quiesced leader has no timer, so a replica that still has a change of the roster to make
 //! wakes it with a suspicion of the leader itself.
-//! - The leader then begins a round at once, and counts the time without messages against no follower.
-//! - A follower sends a message to its leader, which wakes the leader too, and restarts its election timer.
+//! - The leader then begins a round at once, unless new entries wake the followers. It counts the time without
+//!   messages against no follower.
+//! - A follower sends a message to its leader, which wakes the leader too, unless it has new entries to acknowledge anyway.
+//!   It restarts its election timer.
 //!   It gives the leader one election timeout to answer before it votes for another. So a member that
 //!   restarts and finds no leader wakes the group, but does not depose the leader.
 //!
@@ -21,6 +23,7 @@ use super::byzantine::Quorums;
 use super::{Input, Message, Output, Raft, Role};
 use crate::id::{EntryId, Members, Slot, Term};
 use crate::machine::Outbox;
+use crate::time::Span;
 
 impl Raft {
     /// Whether the group is quiesced, as far as this member knows: it sends no messages and runs no timer.
@@ -88,11 +91,12 @@ impl Raft {
         else {
             return false;
         };
+        let holds_log = term == self.term && matched == self.log.last().index;
         let is_late = leading.late.contains(from);
-        if round == leading.round {
+        if holds_log && round == leading.round {
             leading.late = leading.late.without(from);
         }
-        is_late && (term, matched) == (self.term, self.log.last().index)
+        is_late && holds_log
     }
 
     /// Whether this input is the pre-vote of a member that does not know that its removal is committed. A quiesced group needs no election.
@@ -105,11 +109,13 @@ impl Raft {
 
     /// Quiesces the group.
     pub(super) fn quiesce<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
-        let (to, message) =
-            (self.log_receivers(), Message::Rest { term: self.term, last: self.log.last() });
-        let late = self.late_followers();
+        let to = self.log_receivers();
+        let last = self.log.last();
+        let message = Message::Rest { term: self.term, last };
         let Role::Leader(leading) = &mut self.role else { return };
-        (leading.quiesced, leading.late) = (true, late);
+        let is_late = |it: &Slot| !leading.all_have(last.index, Members::only(*it));
+        leading.late = to.iter().filter(is_late).collect();
+        leading.quiesced = true;
         leading.drop_progress();
         if !to.is_empty() {
             out.push(Output::Send { to, message });
@@ -155,17 +161,28 @@ impl Raft {
             _ => {}
         }
         let now = self.now;
-        let (receivers, next) = (self.log_receivers(), self.log.last().index.next());
+        let receivers = self.log_receivers();
+        let last = self.log.last();
         match &mut self.role {
             Role::Leader(leading) => {
                 leading.quiesced = false;
-                leading.track(receivers, now, next);
-                leading.restart_waits(now, crate::time::Span::ZERO);
+                leading.track(receivers, now, last.index.next());
+                leading.presume_log(receivers.minus(leading.late), last.index);
+                let has_entries = matches!(input, Input::Propose { .. });
+                let until_round = if has_entries { self.config.heartbeat } else { Span::ZERO };
+                leading.restart_waits(now, until_round);
                 leading.heartbeat_if_due(now, &self.config);
             }
             Role::Follower(following) => {
                 following.quiesced = false;
-                following.acknowledge_again();
+                let has_entries = matches!(
+                    input,
+                    Input::Message { message: Message::Append { prev, count: 1.., .. }, .. }
+                        if *prev == last
+                );
+                if !has_entries {
+                    following.acknowledge_again();
+                }
                 self.promised_until = now.after(self.config.election_timeout);
             }
             Role::PreCandidate { .. } | Role::Candidate { .. } => {}

@@ -61,7 +61,7 @@ impl Raft {
             out.event(Event::Ignored { from, why: Ignored::Impossible });
             return None;
         }
-        if matched > peer.matched {
+        if matched > peer.matched || peer.is_presumed() {
             if matched < last && !peer.probing {
                 peer.count_delivery(now, matched, last, timeout, out);
             }
@@ -94,6 +94,7 @@ impl Raft {
         // The follower's log could also contain what this log has up to the hint.
         let next = self.log.could_match(hint).index.next();
         let peer = self.record_reply(from, term, round, out)?;
+        peer.doubt();
         if rejected <= peer.matched {
             // The rejection is outdated. But if the follower had received a newer round by then than when it
             // acknowledged the entries, it has lost them.

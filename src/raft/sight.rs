@@ -52,7 +52,7 @@ impl Raft {
         };
         // A quiesced leader counts no silence. So after it wakes up, a member is alive only once it has replied.
         let has_replied = |slot: Slot| match leading.peers.get(slot.position()) {
-            Some(peer) if slot != me => peer.round_heard > 0 || peer.matched > Index::ZERO,
+            Some(peer) if slot != me => peer.round_heard > 0 || peer.acknowledged() > Index::ZERO,
             _ => true,
         };
         let holds = |slot| match slot {

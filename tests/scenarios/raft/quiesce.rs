@@ -56,6 +56,63 @@ fn a_group_continues_at_once_after_an_hour_of_quiescence() {
     assert_eq!(quiesced_members(&c), 3);
 }
 
+/// Delivers everything, and lets the disks write only when no message is under way. Returns the messages.
+fn messages_with_slow_disks(c: &mut Group) -> Vec<Message> {
+    let mut messages = Vec::new();
+    for _ in 0..3 {
+        while let Some(flight) = c.flights.first() {
+            messages.push(flight.packet.0);
+            c.deliver_at(0);
+        }
+        for slot in c.living() {
+            c.persist(slot, 9);
+            c.notice(slot);
+        }
+    }
+    messages
+}
+
+#[test]
+fn a_woken_group_sends_what_an_awake_one_sends() {
+    let mut c = quiesced_group(5);
+    // The log is longer than a follower's window.
+    let limits = c.machine(0).config().limits;
+    while c.last(0).index.number() <= limits.window as u64 {
+        c.propose(0, u32::try_from(limits.batch).unwrap());
+        c.settle();
+    }
+    c.pass(Span::millis(200));
+    assert_eq!(quiesced_members(&c), 5);
+    (0..5).for_each(|slot| c.disk_is_fast(slot, false));
+    for state in ["woken", "awake"] {
+        c.propose(0, 1);
+        let messages = messages_with_slow_disks(&mut c);
+        let count = |is_meant: fn(&&Message) -> bool| messages.iter().filter(is_meant).count();
+        assert_eq!(count(|it| matches!(it, Message::Append { count: 1.., .. })), 4, "{state}");
+        assert_eq!(count(|it| matches!(it, Message::Matched { .. })), 4, "{state}");
+        assert_eq!(c.commits(), [c.last(0).index.number(); 5], "{state}");
+    }
+}
+
+#[test]
+fn a_woken_leader_sends_further_entries_without_an_answer() {
+    let mut c = quiesced_group(3);
+    c.propose(0, 1);
+    c.propose(0, 2);
+    assert!(matches!(c.newest(0, 1), Some(Message::Append { count: 2, .. })), "{}", c.story());
+}
+
+#[test]
+fn a_woken_leader_probes_a_follower_that_has_less_than_before() {
+    let mut c = quiesced_group(3);
+    let last = c.last(0);
+    c.propose(0, 1);
+    let hint = entry(1, 1);
+    c.say(1, 0, Message::Conflict { term: last.term, rejected: last.index, hint, round: 1 });
+    let probe = c.newest(0, 1);
+    assert!(matches!(probe, Some(Message::Append { prev, count: 4, .. }) if prev == hint));
+}
+
 #[test]
 fn a_group_with_a_lagging_or_missing_member_does_not_quiesce() {
     let mut c = Group::new(3, setup(3));
