@@ -4,10 +4,14 @@
 //! same time, only the difference counts. A reset is *spent* once its share is gone. Only the share's actor knows that it will not
 //! return, so only that actor removes a spent reset.
 
+use super::document::length;
 use super::dot::Key;
-use super::{Actor, Delta, Document, Dot, Error, Value};
+use super::{Actor, Delta, Document, Dot, Error, Restraint, Value};
 use crate::bounded::Tree;
+use crate::codec::Codec;
 use crate::limits::{HELD, PART};
+use crate::state_machine::Position;
+use core::iter::once;
 
 impl<K: Ord + Clone, T> Document<K, T> {
     /// The sum of a counter. Additions of several replicas can together leave the range of 64 bits. The result is then the nearest number
@@ -130,5 +134,47 @@ impl<K: Ord + Clone, T: Clone> Document<K, T> {
     /// The change by which an actor removes its spent resets, if there are many.
     pub(crate) fn sweep(&self, dot: Dot) -> Option<Delta<K, T>> {
         self.change(dot, self.spent(dot.actor).take(PART)).ok().filter(|it| it.removed() > 0)
+    }
+}
+
+impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
+    /// Joins what [`add`](Self::add) returns for a command at this position. Returns the new [`count`](Self::count).
+    pub(crate) fn add_at(&mut self, at: Position, place: &K, amount: i64) -> Result<i64, Error> {
+        let dot = self.dot_at(at);
+        if let Some(count) = self.add_in_place(dot, place, amount) {
+            return Ok(count);
+        }
+        let delta = self.add(dot, place, amount)?;
+        self.join(&delta)?;
+        Ok(self.count(place))
+    }
+
+    /// The same without a delta, in the usual case: the place has only this actor's share, which has room for the amount. In any other
+    /// case it changes nothing. A law (`tests/laws`) compares both ways.
+    fn add_in_place(&mut self, dot: Dot, place: &K, amount: i64) -> Option<i64> {
+        let mut values = self.at(place);
+        let (former, &Value::Share { since, sum }) = values.next()? else { return None };
+        let is_alone = values.next().is_none();
+        drop(values);
+        let sum = sum.checked_add(amount)?;
+        let share = Value::Share { since, sum };
+        let seen = self.seen.of(dot.actor);
+        let is_usual = is_alone
+            && self.is_new
+            && self.restraint == Restraint::None
+            && self.stage.is_none()
+            && former.actor == dot.actor
+            && former.stamp > self.begun
+            && former.stamp <= seen
+            && dot.stamp > self.newest.max(seen)
+            && self.has_room(once(length(place, &share)), once(former));
+        if !is_usual {
+            return None;
+        }
+        self.drop_value(former);
+        self.history.record(dot, former);
+        self.put(dot, place.clone(), share);
+        self.seen.raise(dot.actor, dot.stamp);
+        Some(sum)
     }
 }

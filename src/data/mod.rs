@@ -115,33 +115,37 @@ impl Data {
         places.filter(move |name| last.replace(*name) != Some(*name))
     }
 
-    fn change(&mut self, at: Position, command: &Command) -> Result<(), Error> {
-        let (dot, document) = (self.document.dot_at(at), &mut self.document);
-        let delta = match command {
-            Command::Add { name, amount } => document.add(dot, &Place::counter(*name), *amount)?,
+    fn change(&mut self, at: Position, command: &Command) -> Result<Response, Error> {
+        let document = &mut self.document;
+        match command {
+            Command::Add { name, amount } => {
+                return document.add_at(at, &Place::counter(*name), *amount).map(Response::Count);
+            }
             Command::Write { name, text } => {
-                document.write_at(at, &Place::text(*name), text.clone())?
+                let delta = document.write_at(at, &Place::text(*name), text.clone())?;
+                document.join(&delta)?;
             }
             Command::Insert { name, element } => {
-                document.insert(dot, &Place::element(*name, element.clone()))?
+                let place = Place::element(*name, element.clone());
+                let delta = document.insert(document.dot_at(at), &place)?;
+                document.join(&delta)?;
             }
             Command::Remove { name, element } => {
                 let place = Place::element(*name, element.clone());
-                return document.remove_all(at, &place, |it| *it == place);
+                document.remove_all(at, &place, |it| *it == place)?;
             }
             Command::Delete { name } => {
-                return document.remove_all(at, &Place::counter(*name), |it| it.name == *name);
+                document.remove_all(at, &Place::counter(*name), |it| it.name == *name)?;
             }
             Command::Merge(delta) if delta.rules_needed() > self.rules => return Err(Error::Gap),
-            Command::Merge(delta) => return document.join(delta).map(drop),
-            Command::SetLimit { bytes } if document.set_limit(*bytes as usize) => return Ok(()),
-            Command::SetLimit { .. } | Command::Resize { .. } => return Err(Error::Full),
-            Command::RaiseRules { to } => {
-                self.set_rules_number(self.rules.max(*to));
-                return Ok(());
+            Command::Merge(delta) => {
+                document.join(delta)?;
             }
-        };
-        document.join(&delta).map(drop)
+            Command::SetLimit { bytes } if document.set_limit(*bytes as usize) => {}
+            Command::SetLimit { .. } | Command::Resize { .. } => return Err(Error::Full),
+            Command::RaiseRules { to } => self.set_rules_number(self.rules.max(*to)),
+        }
+        Ok(Response::Done)
     }
 }
 
@@ -150,11 +154,7 @@ impl StateMachine for Data {
     type Response = Response;
 
     fn apply(&mut self, at: Position, command: &Command) -> Response {
-        match (self.change(at, command), command) {
-            (Err(error), _) => Response::Refused(error),
-            (Ok(()), Command::Add { name, .. }) => Response::Count(self.count(*name)),
-            (Ok(()), _) => Response::Done,
-        }
+        self.change(at, command).unwrap_or_else(Response::Refused)
     }
 
     fn weight(command: &Command) -> u64 {

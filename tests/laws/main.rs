@@ -3,6 +3,7 @@
 //! [`driver`] checks a machine. To add one, implement [`driver::Lawful`] for it and add a test of one line.
 //! [`group`] and [`replicas`] check whole groups.
 
+mod additions;
 mod client;
 mod council;
 mod crdt;
