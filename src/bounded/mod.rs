@@ -18,6 +18,7 @@ compile_error!(
 mod bytes;
 mod list;
 mod map;
+mod packed;
 #[cfg(all(feature = "alloc", target_has_atomic = "ptr"))]
 mod pages;
 mod request_queue;
@@ -31,6 +32,7 @@ mod unhashed;
 pub(crate) use bytes::SharedBytes;
 pub use list::List;
 pub use map::Map;
+pub(crate) use packed::PackedSet;
 #[cfg(all(feature = "alloc", target_has_atomic = "ptr"))]
 pub(crate) use pages::Pages;
 pub(crate) use request_queue::RequestQueue;

@@ -4,7 +4,7 @@
 use super::compact::Dots;
 use super::dot::Key;
 use super::{Actor, Dot, VersionVector};
-use crate::bounded::Tree;
+use crate::bounded::PackedSet;
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
 use crate::limits::VALUES;
@@ -15,7 +15,7 @@ const BATCHES: usize = 1_024;
 /// The newest removals.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct History {
-    records: Tree<(Key, Dot), (), VALUES>,
+    records: PackedSet<(Key, Dot), VALUES>,
     /// The records of changes up to here may be missing.
     pub(super) forgotten: VersionVector,
     most: usize,
@@ -25,7 +25,12 @@ pub(super) struct History {
 
 impl History {
     pub(super) const fn new() -> Self {
-        Self { records: Tree::new(), forgotten: VersionVector::new(), most: VALUES, is_copy: false }
+        Self {
+            records: PackedSet::new(),
+            forgotten: VersionVector::new(),
+            most: VALUES,
+            is_copy: false,
+        }
     }
 
     /// Forgets all records of these changes, which are all that there are.
@@ -52,7 +57,7 @@ impl History {
 
     /// Each change with a value that it has removed.
     pub(super) fn all(&self) -> impl Iterator<Item = (Dot, Dot)> {
-        self.records.iter().map(|((by, removed), ())| (Dot::of(*by), *removed))
+        self.from(Dot::FIRST.key())
     }
 
     pub(super) fn take_back(&mut self, by: Dot, removed: Dot) {
@@ -63,7 +68,7 @@ impl History {
         if self.records.len() >= self.most {
             self.forget_oldest();
         }
-        let _ = self.records.insert((by.key(), removed), ());
+        self.records.insert((by.key(), removed));
     }
 
     /// The records of an actor's changes after a timestamp.
@@ -84,9 +89,7 @@ impl History {
     }
 
     fn from(&self, key: Key) -> impl Iterator<Item = (Dot, Dot)> {
-        self.records
-            .iter_from(&(key, Dot::FIRST))
-            .map(|((by, removed), ())| (Dot::of(*by), *removed))
+        self.records.iter_from(&(key, Dot::FIRST)).map(|(by, removed)| (Dot::of(*by), *removed))
     }
 
     fn forget_oldest(&mut self) {
@@ -117,11 +120,7 @@ impl Codec for History {
         Dots::decode_removals(bytes, |(by, removed)| {
             let record = (by.key(), removed);
             let rises = last.replace(record) < Some(record);
-            if rises && history.records.insert(record, ()).is_ok() {
-                Ok(())
-            } else {
-                Err(Malformed)
-            }
+            if rises && history.records.insert(record) { Ok(()) } else { Err(Malformed) }
         })?;
         let is_sound = (history.records.len().max(1)..=VALUES).contains(&most);
         if is_sound { Ok(history) } else { Err(Malformed) }
