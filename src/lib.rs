@@ -118,6 +118,9 @@ pub mod __private {
         pub use crate::membership::gate::*;
     }
 
+    #[cfg(feature = "alloc")]
+    pub use crate::replica::length::with_growing_log;
+
     pub mod council {
         pub use crate::council::member::*;
     }

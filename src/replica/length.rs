@@ -4,7 +4,7 @@
 //!    would not do: a restart forgets what is committed, and a member would then have no room for the log of its leader.
 //! 2. From then on, every member *accepts* [`LOG_ENTRIES`] entries, whatever the size of its snapshot. So a follower that has compacted as
 //!    far as its leader has room for that leader's whole log. Otherwise a new leader might never commit its first entry.
-//! 3. A leader takes *proposals* only up to one entry for each 64 bytes of its snapshot, and snapshots are due at parts of that number.
+//! 3. A leader takes *proposals* only up to a number that grows with its snapshot, and snapshots are due at parts of that number.
 //!    So the memory of the log stays in proportion to the state.
 
 use super::Replica;
@@ -16,8 +16,36 @@ use crate::rules::RulesNumber;
 use crate::state_machine::StateMachine;
 use core::num::NonZeroU64;
 
-/// The bytes of a snapshot for which the log may have one entry.
+/// The bytes of a snapshot for which a log may have one entry, up to the default limit of entries. A snapshot then costs each
+/// command 16 bytes.
+const EACH_FIRST_ENTRY: usize = 8;
+/// The same for a longer log, whose memory counts for more.
 const EACH_ENTRY: usize = MOST.snapshot / LOG_ENTRIES;
+
+/// How many entries a log may have after a snapshot of so many bytes.
+fn entries_after(bytes: usize) -> usize {
+    (bytes / EACH_FIRST_ENTRY).min(MOST.entries).max(bytes / EACH_ENTRY)
+}
+
+/// Which logs are lengthened.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Scale {
+    /// Those with the default limit of entries. A lower limit is the user's choice.
+    Usual,
+    /// Those with any limit.
+    AnyLimit,
+    /// Every state counts as large, so that short simulations reach what large states do.
+    Down,
+}
+
+/// The same replica, whose log grows with its snapshot although it has a low limit of entries. Call this before the log is replayed, for
+/// all members of a group.
+#[must_use]
+pub fn with_growing_log<S: StateMachine>(mut replica: Replica<S>) -> Replica<S> {
+    replica.scale.0 = Scale::AnyLimit;
+    replica.follow_stored_snapshot();
+    replica
+}
 
 /// The first entry after which this replica has seen its state with rules 8.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
@@ -44,14 +72,14 @@ pub(super) fn lengthened_for_witness(mut raft: Raft) -> Raft {
 }
 
 impl<S: StateMachine> Replica<S> {
-    /// Treats every state as large, so that short simulations reach what large states do.
+    /// Treats every state as large.
     pub(crate) const fn scale_down(&mut self) {
-        self.is_scaled_down.0 = true;
+        self.scale.0 = Scale::Down;
     }
 
     /// Whether a step may encode or write so many bytes of a state.
     pub(crate) const fn is_small(&self, bytes: u64) -> bool {
-        bytes < super::size::SMALL as u64 && !self.is_scaled_down.0
+        bytes < super::size::SMALL as u64 && !matches!(self.scale.0, Scale::Down)
     }
 
     /// Call this after the state was replaced.
@@ -65,15 +93,16 @@ impl<S: StateMachine> Replica<S> {
     pub(super) fn follow_stored_snapshot(&mut self) {
         let Some(snapshot) = self.raft.snapshot() else { return };
         let entries = self.raft.config().limits.entries;
-        let (each, most) = match entries {
-            _ if self.is_scaled_down.0 => (4, entries.saturating_mul(4)),
-            // A lower limit is the user's choice.
-            _ if entries < MOST.entries || self.state.is_detached() => return,
-            _ => (EACH_ENTRY, LOG_ENTRIES),
+        let bytes = snapshot.size as usize;
+        let (usual, most) = match self.scale.0 {
+            Scale::Down => (bytes / 4, entries.saturating_mul(4)),
+            Scale::Usual if entries < MOST.entries => return,
+            _ if self.state.is_detached() => return,
+            _ => (entries_after(bytes), LOG_ENTRIES),
         };
         if self.length.allowed_from.0.is_some_and(|it| it.get() <= snapshot.boundary.index.number())
         {
-            self.raft.set_length((snapshot.size as usize).checked_div(each).unwrap_or(0), most);
+            self.raft.set_length(usual, most);
         }
     }
 }

@@ -84,7 +84,7 @@ mod input;
 #[cfg(feature = "alloc")]
 mod large;
 #[cfg(feature = "alloc")]
-mod length;
+pub(crate) mod length;
 mod log_bytes;
 mod members;
 mod output;
@@ -242,9 +242,8 @@ pub struct Replica<S: StateMachine> {
     encoder: large::Encoder,
     #[cfg(feature = "alloc")]
     length: length::Length,
-    /// Whether every state counts as large.
     #[cfg(feature = "alloc")]
-    is_scaled_down: crate::bounded::Unhashed<bool>,
+    scale: crate::bounded::Unhashed<length::Scale>,
     size: size::Size,
     /// Followers that refuse this leader's newest entries because of their timestamps.
     refused_by: Members,
@@ -316,7 +315,7 @@ impl<S: StateMachine> Replica<S> {
             #[cfg(feature = "alloc")]
             length: length::Length::default(),
             #[cfg(feature = "alloc")]
-            is_scaled_down: crate::bounded::Unhashed(false),
+            scale: crate::bounded::Unhashed(length::Scale::Usual),
             size: size::Size::UNKNOWN,
             refused_by: Members::NONE,
             evicted_in_step: false,

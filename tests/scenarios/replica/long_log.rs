@@ -36,6 +36,13 @@ impl StateMachine for Blank {
     }
 }
 
+fn replica(size: usize, rules: u8, entries: usize) -> Replica<Blank> {
+    let mut raft = raft::Config::lan(Slot::new(0), Members::first(1), 1);
+    raft.limits.entries = entries;
+    let config = Config { raft, clock: Default::default(), roster: Default::default() };
+    Replica::new(config, Blank { size, rules }).unwrap().with_reserve()
+}
+
 /// The only member of a group.
 struct Alone {
     replica: Replica<Blank>,
@@ -47,9 +54,10 @@ struct Alone {
 impl Alone {
     /// A leader that has stored its first snapshot.
     fn new(size: usize, rules: u8) -> Self {
-        let raft = raft::Config::lan(Slot::new(0), Members::first(1), 1);
-        let config = Config { raft, clock: Default::default(), roster: Default::default() };
-        let replica = Replica::new(config, Blank { size, rules }).unwrap().with_reserve();
+        Self::of(replica(size, rules, SERVER.entries))
+    }
+
+    fn of(replica: Replica<Blank>) -> Self {
         let mut it = Self { replica, command: Arc::new(()), stores: true, micros: 0 };
         while !it.replica.raft().leads() {
             it.step(Input::Tick).unwrap();
@@ -100,6 +108,23 @@ fn a_snapshot_comes_after_one_entry_for_each_128_of_its_bytes() {
     ] {
         let removed = Alone::new(size, rules).until_compaction();
         assert!(removed.abs_diff(entries) <= SERVER.batch, "{size} {rules}: {removed}");
+    }
+}
+
+#[test]
+fn a_short_log_grows_with_its_snapshot_only_if_the_host_asks() {
+    let short = |size, rules| replica(size, rules, 4 << 10);
+    let growing = |size, rules| quorate::__private::with_growing_log(short(size, rules));
+    for (replica, entries) in [
+        (short(160 << 10, 8), 2 << 10),
+        (growing(160 << 10, 7), 2 << 10),
+        (growing(1 << 10, 8), 2 << 10),
+        (growing(160 << 10, 8), 10 << 10),
+        (growing(1 << 20, 8), 32 << 10),
+        (growing(12 << 20, 8), 96 << 10),
+    ] {
+        let removed = Alone::of(replica).until_compaction();
+        assert!(removed.abs_diff(entries) <= SERVER.batch, "{entries}: {removed}");
     }
 }
 
