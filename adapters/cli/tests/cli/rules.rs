@@ -21,11 +21,6 @@ use std::time::Duration;
 const FORCE: &str = "--force-rules";
 const NEWEST: u8 = RulesNumber::NEWEST.number();
 
-/// Rules 7 change only the directory of a cluster that tolerates only crashes.
-fn newest(kind: Kind) -> u8 {
-    if kind == Kind::Cluster { 6 } else { NEWEST }
-}
-
 /// Waits until the nodes that run say this in a field of their status.
 #[track_caller]
 fn await_all(group: &mut Group, field: &str, value: impl Fn(u8) -> Value) {
@@ -59,16 +54,16 @@ fn upgrade(kind: Kind) -> Group {
         acquire(&group, node.into());
     }
     await_held_by_the_last(&mut group, kind);
-    await_all(&mut group, "knows_rules", |node| json!(if node < 4 { newest(kind) } else { 1 }));
+    await_all(&mut group, "knows_rules", |node| json!(if node < 4 { NEWEST } else { 1 }));
     group.restart(4);
     acquire(&group, 4);
-    await_rules(&mut group, newest(kind));
+    await_rules(&mut group, NEWEST);
     group.await_line(1, &format!("the group has rules {NEWEST}"));
 
     group.kill_all();
     group.start_all_with(KEEP);
     acquire(&group, 5);
-    await_rules(&mut group, newest(kind));
+    await_rules(&mut group, NEWEST);
     group
 }
 
@@ -83,10 +78,10 @@ fn force(kind: Kind, forcing: u8) {
     acquire(&group, 1);
     await_rules(&mut group, 1);
     group.restart_with(3, FORCE);
-    await_rules(&mut group, newest(kind));
+    await_rules(&mut group, NEWEST);
     group.start_with(4, KEEP);
     acquire(&group, 2);
-    await_rules(&mut group, newest(kind));
+    await_rules(&mut group, NEWEST);
 }
 
 #[test]
@@ -110,7 +105,7 @@ fn a_cluster_is_upgraded_and_its_new_groups_get_the_number() {
     group.ask("group create 2").done();
     await_some("the number in the new group", || {
         let out = group.ask("status --group 2").out;
-        out.ends_with(&format!("; rules {}\n", newest(Kind::Cluster))).then_some(())
+        out.ends_with(&format!("; rules {NEWEST}\n")).then_some(())
     });
 }
 

@@ -9,7 +9,7 @@ use crate::config::settings::Settings;
 use crate::disk::folder::{self, Folder, Identity, Membership};
 use crate::disk::log::Options;
 use crate::disk::{self, Disk};
-use crate::group::cluster::settings::LIMITS;
+use crate::group::cluster::settings::{LIMITS, with_growing_log};
 use crate::group::council;
 use crate::group::degraded::{Degradable, Merges};
 use crate::group::hybrid::served::{Recovered, ServedMember};
@@ -274,7 +274,7 @@ fn group<S: Service<Command: Codec>>(
     setup.raft.rests = seat.config.node.group.id != DIRECTORY.number();
     (setup.raft.boot, setup.raft.heartbeat) = (own.boot, setup.raft.election_timeout.divided(3));
     let damaged = |it| StartError::Node(OpenError::Recover(it));
-    let mut replica = Replica::recover(setup, state, first).map_err(damaged)?;
+    let mut replica = with_growing_log(Replica::recover(setup, state, first).map_err(damaged)?);
     writes
         .iter()
         .try_for_each(|(write, entries)| replica.replay(write, entries))

@@ -149,7 +149,7 @@ impl Directory {
                 .filter(|it| *it != DIRECTORY)
                 .collect(),
             removed: removed.iter().copied().take(REMOVED).collect(),
-            rules: super::rules::OF_GROUPS,
+            rules: super::rules::OF_A_MAP,
             master: Some(Box::new(master)),
             ..Self::default()
         }

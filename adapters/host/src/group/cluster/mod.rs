@@ -12,7 +12,8 @@
 //! - The leader of the directory plans the moves, and the log only checks them. A node stores its copy of the map before it acts on it.
 //! - A message names the epoch of its group's placement, so a replica that returns to a node is never taken for the earlier one.
 //! - With one replica of each group, a node whose data folder is a copy starts only with `--accept-copy`: no other node can check it.
-//! - A group's log has at most 2,048 entries in memory, and it makes a snapshot after half of them, or after 16 MiB.
+//! - A group's log has at most 2,048 entries in memory, or more if [its state is large](quorate::replica::Replica#the-length-of-the-log).
+//!   It makes a snapshot after half of them, or after 16 MiB.
 //! - A data folder has either many groups or a single one. To move a lease table into a running cluster, create a group and acquire the leases there.
 //! - A group is idle only while all its members answer. So while a node is down, each of its groups sends heartbeats, until the node
 //!   returns or has left.

@@ -19,8 +19,8 @@ use quorate::replica;
 use quorate::rules::RulesNumber;
 use quorate::time::{Instant, Span};
 
-/// The highest number to which a cluster raises its groups. Later rules change only the directory, so only its replicas know of them.
-pub(super) const OF_GROUPS: RulesNumber =
+/// The number that every cluster with a map has. Only the replicas of the directory know whether it has a higher one.
+pub(super) const OF_A_MAP: RulesNumber =
     RulesNumber::new(super::map::RULES).expect("this program knows them");
 
 /// How many groups a node raises at once, and the pause before the next ones. Each raise wakes a group that may be idle.
@@ -66,8 +66,8 @@ impl Raising {
 
 /// The number that the groups should have. A node with a map may have no replica of the directory, or one that is still receiving its log.
 pub(super) fn of_cluster<S: Service>(node: &Node<State<S>>, view: &View) -> Option<RulesNumber> {
-    let of_directory = || Some(node.group(DIRECTORY)?.state().rules_number()?.min(OF_GROUPS));
-    view.membership().and(Some(OF_GROUPS)).or_else(of_directory)
+    let of_directory = node.group(DIRECTORY).and_then(|it| it.state().rules_number());
+    view.membership().and(Some(OF_A_MAP)).max(of_directory)
 }
 
 impl<S: Service> Driver<S> {
@@ -104,12 +104,12 @@ impl<S: Service> Driver<S> {
         let of_version = self.version_figures(group, &name);
         let Some(number) = self.rules_of(group).map(Edition::from) else { return of_version };
         let mut it = self.raising.agreement.standing(number);
-        if group != DIRECTORY || self.directory().is_none() {
+        if self.directory().is_none() {
             if self.view.membership().is_some() {
                 // No node holds these rules back any more.
                 it = Agreement::new(Slot::new(0), Policy::Raise).standing(number);
             }
-            it.known = it.known.min(OF_GROUPS.into()).max(number);
+            it.known = it.known.min(OF_A_MAP.into()).max(number);
         }
         [agreement::figures(it, &name), of_version].concat()
     }
@@ -154,9 +154,14 @@ impl<S: Service> Driver<S> {
         for group in std::mem::take(&mut self.raising.behind) {
             let Some(replica) = self.node.group(group) else { continue };
             let version = self.vitals(group).map(|it| it.version);
-            let to = Edition::new(rules, version.map_or(1, |it| it.max(self.applications.version)));
-            let is_behind = replica.state().rules_number().is_some_and(|it| it < rules)
-                || version.is_some_and(|it| it < to.version);
+            let own = replica.state().rules_number();
+            // An earlier leader may have known a higher number.
+            let to = Edition::new(
+                own.map_or(rules, |it| it.max(rules)),
+                version.map_or(1, |it| it.max(self.applications.version)),
+            );
+            let is_behind =
+                own.is_some_and(|it| it < rules) || version.is_some_and(|it| it < to.version);
             if !is_behind || !replica.raft().leads() {
                 continue;
             }

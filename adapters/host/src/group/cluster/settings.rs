@@ -18,11 +18,12 @@ use quorate::raft::{Message, Snapshot, Write};
 use quorate::replica::{self, Header, Replica};
 use quorate::rng::Rng;
 use quorate::time::Span;
-use quorate::{hlc, raft};
+use quorate::{StateMachine, hlc, raft};
 use std::fmt;
 
 /// The limits of each group. They are lower than those of a single group, because the memory of a node is divided among
-/// its groups. A group makes a snapshot when its log has half of the entries.
+/// its groups. A group makes a snapshot when its log has half of the entries. From rules 8 on, a state of more than 16 KiB has
+/// [a longer log](quorate::replica::Replica#the-length-of-the-log).
 pub const LIMITS: Limits = Limits {
     runs: 64,
     configurations: 8,
@@ -32,6 +33,14 @@ pub const LIMITS: Limits = Limits {
     sessions: 1_024,
     ..quorate::limits::SERVER
 };
+
+/// Lets the log of a cluster's group grow with its state. A limit below [`LIMITS`] is the choice of a platform, and stays.
+pub(crate) fn with_growing_log<S: StateMachine>(replica: Replica<S>) -> Replica<S> {
+    if replica.raft().config().limits.entries < LIMITS.entries {
+        return replica;
+    }
+    quorate::__private::with_growing_log(replica)
+}
 
 /// What the groups of a node have in common.
 pub struct Settings<S> {
@@ -189,7 +198,8 @@ impl<S: Service> Settings<S> {
             _ => State::Service(rules::at_first((self.state)())),
         };
         let snapshot = snapshot.as_ref().map(|(snapshot, bytes)| (*snapshot, &bytes[..]));
-        let mut replica = Replica::recover(config, state, snapshot).map_err(OpenError::Recover)?;
+        let replica = Replica::recover(config, state, snapshot).map_err(OpenError::Recover)?;
+        let mut replica = with_growing_log(replica);
         for writes in std::iter::once(Ok(first)).chain(records.map(|it| it.map(|it| it.0))) {
             for (write, entries) in writes? {
                 replica.replay(&write, &entries).map_err(OpenError::Recover)?;

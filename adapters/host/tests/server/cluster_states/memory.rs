@@ -4,6 +4,7 @@ use super::{figure, leader_of, raft, remove};
 use crate::placement::placed;
 use crate::writer::{Writer, short};
 use quorate::limits::Limits;
+use quorate_host::start::cluster::LIMITS;
 use quorate_host::wire::protocol::ReplyBody;
 use quorate_kit::shop::HAS_ENCODED;
 use quorate_kit::simulated::{World, programs};
@@ -27,6 +28,21 @@ pub(super) fn too_large() -> Writer {
     assert!((0..300).any(|_| !writer.change(1, Some(500))));
     writer.world.pass(100);
     writer
+}
+
+#[test]
+fn the_log_grows_with_the_state_and_is_replayed_after_a_restart() {
+    let mut writer = in_memory(|it| it);
+    let length = |writer: &Writer, id| {
+        let log = raft(&writer.world, id, 1).unwrap().log();
+        log.last().index.above(log.start().index)
+    };
+    (0..10).for_each(|_| assert!(writer.change(1, Some(8_000))));
+    writer.write(1, 3_300);
+    assert!((1..=3).all(|id| length(&writer, id) > LIMITS.entries as u64));
+    writer.world.restart_each(1..=3);
+    writer.write(1, 1);
+    writer.assert_reads_all(1);
 }
 
 #[test]
