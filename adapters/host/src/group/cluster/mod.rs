@@ -87,7 +87,7 @@ pub(crate) mod rules;
 pub(crate) mod settings;
 mod spreading;
 pub mod state;
-mod throttle;
+pub(crate) mod throttle;
 pub(crate) mod view;
 pub mod wire;
 

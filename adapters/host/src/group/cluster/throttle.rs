@@ -20,7 +20,7 @@ const MOST_CAPACITY: u64 = 8_192;
 const PER_TIMER: u64 = 16;
 
 #[derive(Default)]
-pub(super) struct Throttle {
+pub(crate) struct Throttle {
     withheld: u64,
     /// When the share may grow again. The cost of a larger share shows only when the responses arrive.
     grows_at: Instant,
@@ -40,7 +40,7 @@ pub(super) struct Throttle {
 
 impl Throttle {
     /// Begins a turn. It gets half as many parts after slow turns. Otherwise the share grows.
-    pub(super) fn begin(&mut self, now: Instant, election_timeout: Span) {
+    pub(crate) fn begin(&mut self, now: Instant, election_timeout: Span) {
         self.estimate_capacity(now, election_timeout);
         let last = self.busy_since.map_or(Span::ZERO, |at| now.since(at));
         let earlier = std::mem::replace(&mut self.earlier, last);
@@ -86,12 +86,12 @@ impl Throttle {
     }
 
     /// Ends the turn that began `now`. `due` is when the node has work again.
-    pub(super) fn end(&mut self, now: Instant, due: Option<Instant>) {
+    pub(crate) fn end(&mut self, now: Instant, due: Option<Instant>) {
         self.busy_since = due.map(|at| at.max(now));
     }
 
     /// How much of this work the turn may cause.
-    pub(super) const fn share_of(&self, work: u64) -> u64 {
+    pub(crate) const fn share_of(&self, work: u64) -> u64 {
         (work * (PARTS - self.withheld)).div_ceil(PARTS)
     }
 }

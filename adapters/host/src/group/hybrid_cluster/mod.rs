@@ -29,7 +29,7 @@
 //! - **Overload.** At most 48 idle groups of a node begin a critical command at a time, and the others wait in line. While more councils
 //!   have work, their timeouts grow in proportion. So overload causes few changes of view. The council of a group without a quorum rests.
 //!   Requests of one other node start work in at most 96 groups at a time. Below rules 7 these limits are 16 and 32.
-//! - **Normal requests** are under way in at most 64 groups of a node, or 384 with the timeout of a WAN. Those of other groups wait in line for
+//! - **Normal requests** begin in at most 64 groups in one turn of a node, and in fewer after slow turns. Those of other groups wait in line for
 //!   about a second at most, and are then refused as busy. Meanwhile a follower that has redirected a client may stay quiesced for up to 5 s.
 //! - **Elections** are held in at most 8 groups of a node at a time, or 48 with the timeout of a WAN.
 //! - **Timers follow round trips** once a council has work or 17 groups are awake. The election timeout is at least four round trips to a quorum,

@@ -118,12 +118,6 @@ pub(super) struct Clients<C, Q> {
     reading: VecDeque<(Read, Caller, Reading<C, Q>)>,
 }
 
-impl<C, Q> Clients<C, Q> {
-    pub(super) fn await_quorum(&self) -> bool {
-        !self.waiting.is_empty() || !self.reading.is_empty()
-    }
-}
-
 impl<C, Q> Default for Clients<C, Q> {
     fn default() -> Self {
         let (submitting, waiting, collected, reading) = Default::default();

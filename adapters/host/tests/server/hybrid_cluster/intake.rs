@@ -1,4 +1,4 @@
-//! A node has normal requests for more groups than it has places.
+//! A node has normal requests for more groups than begin in one turn.
 
 use super::{plan, start_lying};
 use quorate_host::server::Liar;
@@ -16,7 +16,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-const PLACES: u64 = 64;
+const AT_ONCE: u64 = 64;
 const GROUPS: u64 = 72;
 
 type Body = ReplyBody<(), Extended<lease::Answer, Answer>>;
@@ -47,13 +47,21 @@ impl Crowd {
         Self { client: world.client(1), world, groups, muted }
     }
 
-    /// The first groups keep all places, and a read waits for each of the others.
+    /// Each group gets a read, and the first ones get no answer from other nodes.
     fn stalled(groups: u64) -> Self {
-        let mut it = Self::new(groups);
-        it.muted.store(PLACES, Ordering::Relaxed);
+        let it = Self::new(groups);
+        it.muted.store(AT_ONCE, Ordering::Relaxed);
         it.read(1..=groups);
-        assert_eq!(it.replies_in(5).len(), 0);
         it
+    }
+
+    /// Lets node 1 take turns until the first groups have begun.
+    fn begin(&mut self) {
+        while self.awake() == 0 {
+            self.world.jump(1);
+            self.world.turn(1);
+        }
+        assert!(self.awake() <= AT_ONCE, "{}", self.awake());
     }
 
     /// Each request has the number of its group.
@@ -86,42 +94,37 @@ impl Crowd {
 }
 
 #[test]
-fn groups_without_a_place_stay_quiesced_and_are_answered_once_others_are_done() {
+fn groups_for_which_a_turn_has_no_room_stay_quiesced_and_are_answered_later() {
     let mut it = Crowd::new(GROUPS);
     it.read(1..=GROUPS);
-    for _ in 0..3 {
-        it.world.jump(1);
-        it.world.turn(1);
-    }
-    assert!((1..=PLACES).contains(&it.awake()), "{}", it.awake());
+    it.begin();
     assert_eq!(it.answers_in(20), GROUPS);
     assert_eq!((it.replies_in(6_000).len(), it.awake()), (0, 0));
 }
 
 #[test]
-fn groups_that_get_no_answer_keep_their_places_for_one_timeout() {
+fn groups_that_wait_for_answers_keep_no_other_from_beginning() {
     let mut it = Crowd::stalled(GROUPS);
-    let early = it.replies_in(160);
-    assert!((PLACES + 1..=GROUPS).all(|it| matches!(early.get(&it), Some(Body::Answer(_)))));
+    let early = it.replies_in(20);
+    assert!((AT_ONCE + 1..=GROUPS).all(|it| matches!(early.get(&it), Some(Body::Answer(_)))));
     // A stalled read ends when its member asks for votes, which eight do at a time.
-    assert_eq!(early.len() + it.replies_in(2_500).len(), GROUPS as usize);
+    assert_eq!(early.len() + it.replies_in(2_600).len(), GROUPS as usize);
 }
 
 #[test]
 fn a_node_that_stops_answers_the_requests_that_wait() {
     let mut it = Crowd::stalled(GROUPS);
+    it.begin();
     it.world.stop(1);
     assert_eq!(it.replies_in(3_000).len(), GROUPS as usize);
     assert_eq!(it.world[1].stopped, Some(Ok(())));
 }
 
 #[test]
-fn removed_groups_keep_no_places() {
-    const GROUPS: u64 = 2 * PLACES + 1;
+fn the_requests_of_removed_groups_are_answered() {
     let mut it = Crowd::stalled(GROUPS);
-    let began = it.world.millis();
+    it.begin();
     it.world.operate(1, |it| it.remove(group(1), group(GROUPS - 1))).unwrap();
-    assert!(it.world.millis() - began < 130);
     let all = it.replies_in(10);
     assert_eq!(all.len(), GROUPS as usize);
     assert!(matches!(all[&GROUPS], Body::Answer(_)));
@@ -132,10 +135,19 @@ fn removed_groups_keep_no_places() {
 fn a_refusal_is_not_taken_for_the_answer_to_a_question() {
     let mut it = Crowd::stalled(GROUPS);
     (0..1_024).for_each(|_| it.read(GROUPS..=GROUPS));
-    assert!(matches!(it.replies_in(5)[&GROUPS], Body::Busy(_)));
     it.client.put(&diagnostics::request(group(GROUPS)).unwrap());
     it.world.pass(5);
-    assert_eq!(named_in(it.client.take::<Reply<(), ()>>(Kind::Reply, group(GROUPS)).body), None);
+    let mut refused = 0;
+    let mut answers = Vec::new();
+    while let Some(frame) = it.client.frame() {
+        match postcard::from_bytes::<Reply<(), ()>>(&frame[frame::HEAD..]).unwrap() {
+            Reply { number: GROUPS, body: ReplyBody::Busy(_) } => refused += 1,
+            Reply { number: ..=GROUPS, .. } => {}
+            Reply { body, .. } => answers.push(body),
+        }
+    }
+    assert_eq!((refused, answers.len()), (1, 1));
+    assert_eq!(named_in(answers.remove(0)), None);
     assert_eq!(it.world.figure_in(1, GROUPS, "council_view"), 0);
 }
 

@@ -2,6 +2,7 @@
 
 use super::slow::SlowCluster;
 use quorate::raft::Raft;
+use quorate_kit::simulated::hybrid_cluster::group;
 
 const GROUPS: u64 = 100;
 
@@ -32,6 +33,21 @@ fn groups_keep_their_leaders_although_a_round_trip_outlasts_the_election_timeout
         assert_eq!(it.count(Raft::leads), GROUPS);
     }
     expect_health(&mut it, 200);
+}
+
+/// Each node has requests for more groups than begin in one turn. The messages of all of them take ten election timeouts.
+#[test]
+fn a_crowd_of_woken_groups_causes_no_storm_of_elections() {
+    const CROWD: u64 = 400;
+    let mut it = SlowCluster::new(CROWD, 400);
+    let terms = |it: &SlowCluster| {
+        let members = (1..=CROWD).filter_map(|nth| it.world[1].server.raft_in(group(nth)));
+        Vec::from_iter(members.map(Raft::term))
+    };
+    let before = terms(&it);
+    let ended = it.run(CROWD, 4_000);
+    assert!(ended.done >= CROWD && ended.failed == 0, "{ended:?}");
+    assert_eq!(terms(&it), before);
 }
 
 #[test]

@@ -283,11 +283,6 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         self.observer.council(now, event).iter().for_each(|line| io.log(line));
     }
 
-    /// Whether a client waits for a quorum.
-    pub(crate) fn has_requests(&self) -> bool {
-        self.clients.await_quorum()
-    }
-
     /// The address book.
     pub fn book(&self) -> &Book {
         &self.book

@@ -131,7 +131,6 @@ impl HybridClusterNode {
         if let Some(member) = self.started(io, group).and_then(Replica::member_mut) {
             return member.request(io, from, body);
         }
-        self.groups.intake.places.note(group, || false);
         let answer = self.status_elsewhere(group, body).unwrap_or_else(|| self.elsewhere(group));
         reply(io, from.0, (group, body), answer)
     }

@@ -235,7 +235,6 @@ impl Groups {
             let Some(mut it) = self.all.remove(&group) else { continue };
             self.gate.note(group, false);
             self.gate.note_leaderless(group, false);
-            self.intake.places.note(group, || false);
             self.timers
                 .iter_mut()
                 .zip(&mut it.timers)
@@ -340,12 +339,6 @@ impl Groups {
     /// Whether the groups send enough to overload a slow node. The signed messages of a single council can.
     pub(super) fn may_overload(&self) -> bool {
         self.timers[0].len() + self.gate.candidates() > FEW_AWAKE || self.gate.has_busy_councils()
-    }
-
-    /// Says by what factor the election timeout is longer than the configured one.
-    pub(super) fn stretch(&mut self, factor: u64) {
-        self.intake.places.stretch = factor;
-        self.gate.stretch(factor);
     }
 
     /// Call this first in each step.
@@ -472,7 +465,6 @@ impl Groups {
             replica.member_mut().into_iter().for_each(|it| it.raise_rules(io.now, self.rules));
         }
         replica.turn(io, out, how)?;
-        self.intake.places.note(group, || replica.member().is_some_and(AnyMember::has_requests));
         out.observer.follow(io.now.mono, group, replica.member().map(AnyMember::raft));
         if let Some(it) = replica.member().filter(|it| it.needs_rules(self.rules)) {
             let is_idle = self.rules.version > 1 && !it.has_clients();
@@ -511,6 +503,7 @@ impl Groups {
     pub(super) fn deadline(&self, durable: u64) -> Instant {
         let is_due = !self.stirred.is_empty()
             || !self.untold.is_empty()
+            || self.intake.has_line()
             || self.awaited.first().is_some_and(|it| it.0 <= durable);
         let [own, of_councils] = self.timers.each_ref().map(|it| it.first().map(|it| it.0));
         let times = [
@@ -518,7 +511,6 @@ impl Groups {
             own,
             of_councils.map(|it| self.gate.when(it)),
             self.gate.deadline(),
-            self.intake.deadline(),
             self.to_raise.first().map(|_| self.raise_at),
         ];
         times.into_iter().flatten().fold(self.sweep_at, Instant::min)

@@ -1,18 +1,20 @@
-//! Limits how many groups of a node have normal requests under way. The requests of the others wait here, undecoded, and those groups stay quiesced.
+//! Limits how many groups of a node begin normal requests in one turn. The requests of the others wait here, undecoded, and those groups stay quiesced.
 //!
 //! If thousands of groups woke at once, their messages would wait for longer than the election timeout, and each would elect a leader.
+//! The [`Throttle`] limits work and not waiting: a group that waits for a disk or a link keeps no other from beginning.
 
-use super::places::Places;
+use crate::group::cluster::throttle::Throttle;
 use crate::server::io::ConnectionId;
 use crate::service::size::WAITING_BYTES;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::tls::Role;
 use quorate::id::GroupId;
 use quorate::time::{Instant, Span};
 use std::collections::VecDeque;
 
-/// For how many groups a node has places on a LAN.
-const PLACES: usize = 64;
+/// How many groups begin in a turn, unless the [`Throttle`] allows fewer: usually, and while the node is behind.
+const AT_ONCE: u64 = 64;
+const WHILE_BEHIND: u64 = AT_ONCE / 8;
 /// How many requests wait for one group, and for all.
 const OF_A_GROUP: usize = 1_024;
 const IN_ALL: usize = 16_384;
@@ -38,8 +40,12 @@ pub(super) enum Offered {
 
 pub(super) struct Intake {
     timeout: Span,
-    most: usize,
-    pub(super) places: Places,
+    throttle: Throttle,
+    /// Whether the node has timers or elections that it has had no room for.
+    pub(super) is_behind: bool,
+    is_open: bool,
+    /// The groups that begin in this turn.
+    admitted: SortedSet<GroupId>,
     /// The groups that wait, each with the time since when.
     line: VecDeque<(GroupId, Instant)>,
     waiting: SortedMap<GroupId, Requests>,
@@ -51,31 +57,36 @@ pub(super) struct Intake {
 impl Intake {
     /// For groups with this election timeout.
     pub(super) fn new(timeout: Span) -> Self {
-        let most = Places::scaled(PLACES, timeout);
-        let (line, waiting, count, bytes) = Default::default();
         Self {
             timeout,
-            most,
-            places: Places::new(most, timeout),
-            line,
-            waiting,
-            count,
-            bytes,
+            throttle: Throttle::default(),
+            is_behind: false,
+            is_open: false,
+            admitted: SortedSet::default(),
+            line: VecDeque::new(),
+            waiting: SortedMap::new(),
+            count: 0,
+            bytes: 0,
             crowded_until: Instant::ORIGIN,
         }
     }
 
-    /// Says whether the node has timers or elections that it has had no room for.
-    pub(super) fn set_behind(&mut self, is_behind: bool) {
-        self.places.count = match self.line.len() > self.most {
-            _ if is_behind => self.most / 4,
-            // These groups quiesce between their turns, which doubles their messages.
-            true => self.most / 2,
-            false => self.most,
-        };
+    pub(super) fn begin_turn(&mut self, now: Instant) {
+        self.throttle.begin(now, self.timeout);
     }
 
-    /// While any group waits, so does one that has a place. Otherwise a busy group would never give its place up.
+    /// Ends the turn that began `now`. `due` is when the node has work again.
+    pub(super) fn end_turn(&mut self, now: Instant, due: Instant) {
+        self.throttle.end(now, Some(due));
+        self.admitted.clear();
+    }
+
+    fn has_room(&self) -> bool {
+        let most = if self.is_behind { WHILE_BEHIND } else { AT_ONCE };
+        self.is_open || (self.admitted.len() as u64) < self.throttle.share_of(most)
+    }
+
+    /// A request passes only while no group waits, so that it overtakes none.
     pub(super) fn offer(
         &mut self,
         now: Instant,
@@ -83,8 +94,8 @@ impl Intake {
         from: Sender,
         body: &[u8],
     ) -> Offered {
-        if self.line.is_empty() && (self.places.has(group) || self.places.has_room(now)) {
-            self.places.take(now, group);
+        if self.line.is_empty() && (self.has_room() || self.admitted.contains(&group)) {
+            self.admitted.insert(group);
             return Offered::Passes;
         }
         self.crowded_until = now.after(self.timeout);
@@ -105,11 +116,10 @@ impl Intake {
         Offered::Waits
     }
 
-    /// The requests of the next group, if there is a place for it, or if they are refused because their clients have repeated them by now.
+    /// The requests of the next group, if the turn has room for it, or if they are refused because their clients have repeated them by now.
     pub(super) fn admit(&mut self, now: Instant) -> Option<(GroupId, Requests, Offered)> {
         let is_late = now.since(self.line.front()?.1) > LONGEST.times(2);
-        let (group, _) =
-            (is_late || self.places.has_room(now)).then(|| self.line.pop_front())??;
+        let (group, _) = (is_late || self.has_room()).then(|| self.line.pop_front())??;
         let all = self.waiting.remove(&group)?;
         self.count -= all.len();
         self.bytes -= bytes_in(&all);
@@ -117,23 +127,23 @@ impl Intake {
         if is_late {
             return Some((group, all, Offered::Refused));
         }
-        self.places.take(now, group);
+        self.admitted.insert(group);
         Some((group, all, Offered::Passes))
     }
 
     /// Lifts the limit, so that a node that stops answers every request.
     pub(super) const fn open(&mut self) {
-        (self.most, self.places.count) = (usize::MAX, usize::MAX);
+        self.is_open = true;
     }
 
     /// Whether requests have had to wait lately.
     pub(super) fn is_crowded(&self, now: Instant) -> bool {
-        now < self.crowded_until || self.places.count < self.most
+        now < self.crowded_until || self.is_behind
     }
 
-    /// When the next group leaves the line at the latest.
-    pub(super) fn deadline(&self) -> Option<Instant> {
-        self.line.front().map(|_| self.places.deadline())
+    /// Whether a group waits for the next turn.
+    pub(super) fn has_line(&self) -> bool {
+        !self.line.is_empty()
     }
 }
 
@@ -156,31 +166,44 @@ mod tests {
 
     fn full() -> Intake {
         let mut it = Intake::new(Span::millis(150));
-        (1..=PLACES as u64)
+        (1..=AT_ONCE)
             .chain([1])
             .for_each(|group| assert_eq!(offer(&mut it, 0, group, 1), Offered::Passes));
         it
     }
 
+    /// The groups that begin in a turn at this time, each with the number of its requests.
+    fn turn(it: &mut Intake, millis: u64) -> Vec<(u64, usize)> {
+        it.begin_turn(at(millis));
+        let admitted = std::iter::from_fn(|| it.admit(at(millis)));
+        let admitted = admitted.map(|it| (it.0.number(), it.1.len())).collect();
+        it.end_turn(at(millis), at(millis));
+        admitted
+    }
+
     #[test]
-    fn a_group_waits_until_another_is_done_or_has_had_its_time() {
+    fn a_group_for_which_a_turn_has_no_room_begins_in_the_next() {
         let mut it = full();
         assert_eq!([100, 1, 100].map(|group| offer(&mut it, 0, group, 1)), [Offered::Waits; 3]);
-        let admit =
-            |it: &mut Intake, millis| it.admit(at(millis)).map(|it| (it.0.number(), it.1.len()));
-        assert_eq!((admit(&mut it, 0), it.deadline()), (None, Some(at(150))));
-        it.places.note(GroupId::new(2), || false);
-        assert_eq!(
-            [0, 149, 150].map(|now| admit(&mut it, now)),
-            [Some((100, 2)), None, Some((1, 1))]
-        );
-        assert_eq!((it.deadline(), it.count, it.bytes), (None, 0, 0));
+        assert!(turn(&mut it, 0).is_empty() && it.has_line());
+        assert_eq!(turn(&mut it, 1), [(100, 2), (1, 1)]);
+        assert_eq!((it.has_line(), it.count, it.bytes), (false, 0, 0));
+    }
+
+    #[test]
+    fn fewer_groups_begin_after_slow_turns_and_while_the_node_is_behind() {
+        let mut it = full();
+        (100..400).for_each(|group| assert_eq!(offer(&mut it, 0, group, 1), Offered::Waits));
+        assert_eq!([0, 1, 121, 241].map(|now| turn(&mut it, now).len()), [0, 64, 32, 16]);
+        it.is_behind = true;
+        assert_eq!(turn(&mut it, 241).len(), 3);
     }
 
     #[test]
     fn a_request_that_has_waited_for_a_second_is_refused() {
         let mut it = full();
         assert_eq!([0, 1].map(|now| offer(&mut it, now, 100 + now, 1)), [Offered::Waits; 2]);
+        it.end_turn(at(1), at(1));
         assert_eq!(
             [(); 2].map(|()| it.admit(at(1_001)).unwrap().2),
             [Offered::Refused, Offered::Passes]

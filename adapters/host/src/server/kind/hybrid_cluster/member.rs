@@ -189,8 +189,6 @@ pub(super) trait AnyMember: Send {
     fn rules(&self) -> Edition;
     /// As [`council::Member::expected_version`].
     fn expected_version(&self) -> u32;
-    /// Whether normal requests are under way that a quorum may answer.
-    fn has_requests(&self) -> bool;
     /// Whether clients use the group at present.
     fn has_clients(&self) -> bool;
     /// Whether the application has panicked.
@@ -431,12 +429,6 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
 
     fn expected_version(&self) -> u32 {
         self.served.member.council.expected_version()
-    }
-
-    fn has_requests(&self) -> bool {
-        !self.is_cut_off()
-            && (self.served.member.node.driver.has_requests()
-                || !self.served.inbox.events.is_empty())
     }
 
     fn has_clients(&self) -> bool {

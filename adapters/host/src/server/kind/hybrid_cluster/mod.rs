@@ -291,7 +291,7 @@ impl HybridClusterNode {
                 false,
             );
         }
-        self.groups.stretch(self.out.round_trips.timing(|| self.nodes).stretch);
+        self.groups.gate.stretch(self.out.round_trips.timing(|| self.nodes).stretch);
     }
 
     /// Sends what the groups have said.
@@ -332,8 +332,11 @@ impl HybridClusterNode {
                 self.liveness.silent.and(self.out.accused),
             );
         }
+        self.groups.intake.begin_turn(io.now.mono);
         self.admit_requests(io);
         self.groups.turn(io, &mut self.out, self.liveness.silent)?;
+        let due = self.groups.deadline(self.out.journal.durable);
+        self.groups.intake.end_turn(io.now.mono, due);
         self.sign_drafts(io);
         let awaited = self.groups.member(DIRECTORY).map(member::AnyMember::awaited);
         self.challenges.follow(io, &awaited.unwrap_or_default());

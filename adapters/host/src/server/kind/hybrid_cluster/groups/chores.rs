@@ -35,7 +35,7 @@ impl Groups {
             self.stirred.extend(first);
         }
         self.stirred.extend(std::iter::from_fn(|| self.untold.next()).take(AT_ONCE));
-        self.intake.set_behind(is_behind || self.gate.lacks_leaders());
+        self.intake.is_behind = is_behind || self.gate.lacks_leaders();
         self.sweep(now);
     }
 
