@@ -1,5 +1,5 @@
 //! `quorate demo --groups`: many groups in three processes on this machine, with real sockets and disks. It measures
-//! what they cost, and ends with `demo: ok` only if the targets hold.
+//! what they cost. The figures depend on the machine, so only a wrong counter or a group without a leader fails it.
 
 use super::load::Load;
 use super::nodes::{Nodes, Plan};
@@ -22,11 +22,6 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// How long it lets the clients work, and how long it watches idle processes.
 const LOAD: Duration = Duration::from_secs(10);
 const IDLE: Duration = Duration::from_secs(10);
-/// The targets: commands a second over all groups, the time until a killed process is taken over, and the share of a
-/// processor core that an idle process uses.
-const COMMANDS: f64 = 10_000.0;
-const TAKEOVER: Duration = Duration::from_secs(1);
-const SHARE: f64 = 0.01;
 
 /// Runs the demo; the last line of standard output is the verdict.
 pub(crate) fn run(groups: u32) -> ExitCode {
@@ -121,18 +116,11 @@ fn play(groups: u64) -> Result<(), String> {
     for (name, value) in rows {
         report!("{name:<42} {value:>10}");
     }
-    let targets = [
-        (wrong.is_empty(), "a command was lost, or took effect twice"),
-        (speed >= COMMANDS, "fewer than 10,000 commands a second"),
-        (takeover <= TAKEOVER, "a killed process was not taken over within a second"),
-        (
-            share.is_none_or(|it| it < SHARE),
-            "an idle process used more than one per cent of a core",
-        ),
-    ];
-    let missed: Vec<_> =
-        targets.iter().filter(|(holds, _)| !holds).map(|(_, what)| *what).collect();
-    if missed.is_empty() { Ok(()) } else { Err(missed.join("; ")) }
+    if wrong.is_empty() {
+        Ok(())
+    } else {
+        Err("a command was lost, or took effect twice".to_owned())
+    }
 }
 
 /// The processor time that each running process has used. `None` where the system does not tell.
