@@ -35,6 +35,8 @@ run cargo bench -q -p quorate-bench --features quiet
 run "${servers[@]}"
 run "${servers[@]}" --mixed all --seconds 4
 run "${servers[@]}" --mixed members --seconds 6
+run "${servers[@]}" --mixed aims:300
+run tests/speed.sh 0f928d78 new:300 threads:300 lone:2
 run "${servers[@]}" --mixed jetstream:300 --seconds 2
 for load in normal:{30,300,3000} critical:300; do run "${servers[@]}" --mixed $load; done
 

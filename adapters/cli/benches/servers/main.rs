@@ -142,7 +142,8 @@ fn usage() -> ExitCode {
          --alone    only the rows of a node without a quorum\n\
          --count    instead of rates, the instructions and system calls of a command; needs valgrind and perf\n\
          --mixed    instead, normal and critical commands on five nodes with TLS: all, hybrid, cluster, raft, crowd, http, distant;\n\
-         \x20          or in so many groups: normal:300, critical:300, jetstream:300\n\
+         \x20          or in so many groups: normal:300, critical:300, and aims:300, which has these rows:\n\
+         \x20            new:300, threads:300, lone:2, aged:2, memory:30, slow-disk:900, thousands:3000, jetstream:300\n\
          \x20          or `quorate-member` beside the servers: members\n\
          --seconds  how long each row is measured, at least 1\n\
          --row      only this row, by its work, clients and connections: lease,256,8\n\

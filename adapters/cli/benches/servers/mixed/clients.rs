@@ -4,11 +4,11 @@ use super::load::Call;
 use super::nodes::{Kind, Nodes};
 use crate::Failed;
 use crate::ours::{GROUP, State};
-use quorate::data;
 use quorate::group::Decree;
 use quorate::id::GroupId;
 use quorate::lease::{self, Custody, Name, Table, custody};
 use quorate::time::Span;
+use quorate::{StateMachine, data};
 use quorate_host::client::hybrid_cluster;
 use quorate_host::group::council::{Answered, Asked};
 use quorate_host::group::hybrid::{Decided, Rules};
@@ -25,36 +25,52 @@ use tokio::sync::{Mutex, mpsc};
 use tokio::task::spawn_blocking;
 
 /// A command fails if it is not answered in this time.
-const WITHIN: Duration = Duration::from_secs(10);
+pub(super) const WITHIN: Duration = Duration::from_secs(10);
+
+type Command = <State as StateMachine>::Command;
+type Response = <State as StateMachine>::Response;
+
+fn visits() -> Name {
+    Name::new("visits").expect("the name is valid")
+}
+
+pub(super) fn addition() -> Command {
+    Extended::Second(data::Command::Add { name: visits(), amount: 1 })
+}
+
+pub(super) fn is_done(response: &Response) -> bool {
+    matches!(response, Extended::Second(data::Response::Count(_) | data::Response::Done))
+}
+
+fn handle(nodes: &Nodes, group: GroupId) -> Result<Handle<State>, Failed> {
+    Ok(Handle::secured(&nodes.addresses, group, WITHIN, nodes.identity()?)?)
+}
 
 /// Adds one to a counter, through so many handles.
 pub(super) fn normal(nodes: &Nodes, group: GroupId, handles: usize) -> Result<Call, Failed> {
-    let identity = nodes.identity()?;
-    let handle = |_| Handle::<State>::secured(&nodes.addresses, group, WITHIN, identity.clone());
-    let all = (0..handles).map(handle).collect::<Result<_, _>>()?;
-    adding(if group == GROUP { "normal" } else { "neighbour" }, all)
+    let all = (0..handles).map(|_| handle(nodes, group)).collect::<Result<_, _>>()?;
+    Ok(proposing(if group == GROUP { "normal" } else { "neighbour" }, all, addition()))
 }
 
 /// The same in each of so many groups, whose handles share their connections.
 pub(super) fn normal_in_all(nodes: &Nodes, groups: usize) -> Result<Call, Failed> {
-    let first = Handle::<State>::secured(&nodes.addresses, GROUP, WITHIN, nodes.identity()?)?;
-    adding(
-        "normal",
-        (1..=groups as u64).map(|it| first.beside(GroupId::new(it))).collect::<Result<_, _>>()?,
-    )
+    let first = handle(nodes, GROUP)?;
+    let all = (1..=groups as u64).map(|it| first.beside(GroupId::new(it)));
+    Ok(proposing("normal", all.collect::<Result<_, _>>()?, addition()))
 }
 
-fn adding(title: &'static str, all: Vec<Handle<State>>) -> Result<Call, Failed> {
-    let (handles, name) = (all.len(), Name::new("visits")?);
-    Ok(Call::new(title, move |nth| {
-        let (handle, add) = (
-            all[nth % handles].within(WITHIN),
-            Extended::Second(data::Command::Add { name, amount: 1 }),
-        );
-        async move {
-            matches!(handle.propose(add).await, Ok(Extended::Second(data::Response::Count(_))))
-        }
-    }))
+/// Removes an element that the set does not have. Unlike an addition, that leaves no record in the state.
+pub(super) fn traceless(nodes: &Nodes, group: GroupId) -> Result<Call, Failed> {
+    let removal = data::Command::Remove { name: visits(), element: data::Text::new("ann")? };
+    Ok(proposing("removal", vec![handle(nodes, group)?], Extended::Second(removal)))
+}
+
+fn proposing(title: &'static str, all: Vec<Handle<State>>, command: Command) -> Call {
+    Call::new(title, move |nth| {
+        let handle = all[nth % all.len()].within(WITHIN);
+        let command = command.clone();
+        async move { handle.propose(command).await.is_ok_and(|it| is_done(&it)) }
+    })
 }
 
 /// Each way in which these nodes read a lease.

@@ -16,9 +16,6 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 const RUNTIMES: [&str; 2] = ["threads", "tokio"];
-/// The rates of the mission, in commands a second.
-const NORMAL: u32 = 100_000;
-const CRITICAL: u32 = 10_000;
 /// The bytes of a large state, and how many snapshots each member takes of it under load.
 const LARGE: usize = 100_000_000;
 const SNAPSHOTS: usize = 3;
@@ -67,7 +64,7 @@ impl Members {
 
 pub(super) async fn run(program: &str, home: &Path, seconds: u32) -> Result<(), Failed> {
     println!(
-        "group   commands  clients  nodes    |   a second   median      p99  failed | of the servers | of the mission"
+        "group   commands  clients  nodes    |   a second   median      p99  failed | of the servers"
     );
     for kind in [Kind::Raft, Kind::Hybrid] {
         let group = if kind == Kind::Raft { "raft" } else { "hybrid" };
@@ -82,11 +79,11 @@ pub(super) async fn run(program: &str, home: &Path, seconds: u32) -> Result<(), 
 
         let mut calls = vec![Ok(clients::normal(&servers, GROUP, 1)?)];
         calls.extend(members.iter().zip(RUNTIMES).map(|(it, name)| it.normal(name)));
-        compare(&format!("{group:<7} normal  "), calls, HANDLE, NORMAL, seconds).await?;
+        compare(&format!("{group:<7} normal  "), calls, HANDLE, seconds).await?;
         if kind == Kind::Hybrid {
             let mut calls = vec![Ok(clients::critical(&servers)?)];
             calls.extend(members.iter().zip(RUNTIMES).map(|(it, name)| it.critical(name)));
-            compare(&format!("{group:<7} critical"), calls, CROWD, CRITICAL, seconds).await?;
+            compare(&format!("{group:<7} critical"), calls, CROWD, seconds).await?;
         }
         drop(members);
         for runtime in RUNTIMES {
@@ -101,7 +98,6 @@ async fn compare(
     title: &str,
     calls: Vec<Result<Call, Failed>>,
     clients: usize,
-    mission: u32,
     seconds: u32,
 ) -> Result<(), Failed> {
     struct Turn {
@@ -130,10 +126,7 @@ async fn compare(
     for (nth, Turn { call, figures, failed }) in turns.iter().enumerate() {
         let name = if nth == 0 { "servers" } else { call.name };
         let ratio = figures.rate() / of_servers;
-        let share = figures.rate() / f64::from(mission);
-        println!(
-            "{title} {clients:>8}  {name:<8} | {figures} {failed:>7} | {ratio:>14.2} | {share:.2} of {mission}"
-        );
+        println!("{title} {clients:>8}  {name:<8} | {figures} {failed:>7} | {ratio:>14.2}");
     }
     Ok(())
 }

@@ -17,6 +17,7 @@ use tempfile::TempDir;
 
 pub(super) const COUNT: usize = 5;
 const DISTANT: &str = "192.0.2.2";
+const BRAKE: &str = "brake";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -55,11 +56,45 @@ pub(super) struct Nodes {
 impl Nodes {
     /// A cluster gets the groups 1 and 2.
     pub(super) fn start(program: &str, home: &Path, plan: Plan) -> Result<Self, Failed> {
+        Self::start_in(tempfile::tempdir_in(home)?, program, plan, None)
+    }
+
+    /// The same with a [`brake`](Self::brake).
+    pub(super) fn start_with_brake(program: &str, home: &Path, plan: Plan) -> Result<Self, Failed> {
+        let folder = tempfile::tempdir_in(home)?;
+        let library = folder.path().join("brake.so");
+        fs::write(folder.path().join("brake.c"), include_str!("brake.c"))?;
+        let built = Command::new("cc")
+            .args(["-O2", "-shared", "-fPIC", "brake.c", "-o", "brake.so"])
+            .arg(format!("-DBRAKE={:?}", folder.path().join(BRAKE)))
+            .current_dir(&folder)
+            .status();
+        built.ok().filter(|it| it.success()).ok_or("a slow fsync needs Linux and gcc")?;
+        Self::start_in(folder, program, plan, Some(&library))
+    }
+
+    /// Says whether each fsync takes 20 ms more.
+    pub(super) fn brake(&self, is_on: bool) -> Result<(), Failed> {
+        let file = self.file(BRAKE);
+        if is_on {
+            fs::write(file, "")?;
+        } else if file.exists() {
+            fs::remove_file(file)?;
+        }
+        Ok(())
+    }
+
+    fn start_in(
+        folder: TempDir,
+        program: &str,
+        plan: Plan,
+        preloaded: Option<&Path>,
+    ) -> Result<Self, Failed> {
         let host = if plan.is_distant { DISTANT } else { "127.0.0.1" };
         let mut addresses =
             free_ports::<{ 2 * COUNT + 1 }>()?.map(|it| format!("{host}:{it}")).to_vec();
         let http = addresses.remove(2 * COUNT).replace(DISTANT, "127.0.0.1");
-        let (councils, folder) = (addresses.split_off(COUNT), tempfile::tempdir_in(home)?);
+        let councils = addresses.split_off(COUNT);
         addresses.truncate(plan.count);
         let mut it = Self { processes: Processes::default(), folder, plan, addresses, http };
         let is_cluster = matches!(plan.kind, Kind::Cluster | Kind::HybridCluster);
@@ -91,6 +126,7 @@ impl Nodes {
             fs::write(&config, own + if plan.has_tls { &tls } else { "" } + &shared)?;
             let (mut node, log) =
                 (Command::new(program), File::create(it.file(&format!("node{id}.log")))?);
+            node.envs(preloaded.map(|it| ("LD_PRELOAD", it)));
             node.args((plan.kind == Kind::Council).then_some("council"));
             node.args(["serve", "--config"]).arg(config).stderr(log);
             it.processes.spawn(node.args(["--http", &it.http].iter().filter(|_| id == 1)))?;
@@ -201,15 +237,6 @@ impl Nodes {
             };
         }
         Ok(text)
-    }
-
-    /// The processor time of all nodes. Zero outside Linux.
-    pub(super) fn busy(&self) -> Duration {
-        let threads =
-            self.processes.ids().flat_map(|it| fs::read_dir(format!("/proc/{it}/task"))).flatten();
-        let texts =
-            threads.flatten().flat_map(|it| fs::read_to_string(it.path().join("schedstat")));
-        Duration::from_nanos(texts.filter_map(|it| it.split(' ').next()?.parse::<u64>().ok()).sum())
     }
 
     pub(super) fn config(&self) -> Result<ServerConfig, Failed> {

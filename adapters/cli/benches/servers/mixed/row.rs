@@ -1,14 +1,15 @@
-//! One stream of commands or two together, and what they cost all nodes.
+//! One stream of commands or two together, and what they cost the nodes and the client.
 
 use super::load::{Call, Offer};
 use super::nodes::{COUNT, Nodes};
 use crate::figures::Figures;
+use crate::processes::Busy;
 use crate::{Failed, count};
 use std::fmt;
 use std::time::Duration;
 
 pub(super) const HEADING: &str = "\
-commands   offered         |   a second   median      p99  failed | each: µs   fsyncs   signed  checked | all: epochs elections  views left  resent";
+commands   offered         |   a second   median      p99  failed | each, µs: nodes  busiest   client   fsyncs   signed  checked | all: epochs elections  views left  resent";
 const FIGURES: [&str; 6] = [
     "signatures_made",
     "signatures_checked",
@@ -31,7 +32,7 @@ pub(super) struct Row<'a> {
     nodes: &'a Nodes,
     streams: Vec<Stream>,
     answered: usize,
-    busy: Duration,
+    busy: Busy,
     /// `None` without `perf`, and for a figure that the nodes do not have.
     fsyncs: Option<f64>,
     counts: [Option<f64>; FIGURES.len()],
@@ -50,7 +51,7 @@ impl<'a> Row<'a> {
             nodes,
             streams,
             answered: 0,
-            busy: Duration::ZERO,
+            busy: Busy::default(),
             fsyncs: Some(0.0),
             counts: [Some(0.0); FIGURES.len()],
         }
@@ -63,8 +64,9 @@ impl<'a> Row<'a> {
         length: Duration,
     ) -> Result<(), Failed> {
         let nodes = self.nodes;
-        let (before, perf, busy) =
-            (nodes.counts(FIGURES)?, count::attach(nodes.processes.ids(), FSYNCS), nodes.busy());
+        let before = nodes.counts(FIGURES)?;
+        let perf = count::attach(nodes.processes.ids(), FSYNCS);
+        let busy = nodes.processes.busy();
         let run = async |stream: Option<&mut Stream>| {
             let Some(Stream { call, offer, figures, failed }) = stream else { return 0 };
             let (early, it) = (call.run(*offer, warm_up).await, call.run(*offer, length).await);
@@ -76,7 +78,7 @@ impl<'a> Row<'a> {
         let mut streams = self.streams.iter_mut();
         let answered = tokio::join!(run(streams.next()), run(streams.next()));
         self.answered += answered.0 + answered.1;
-        self.busy += nodes.busy().saturating_sub(busy);
+        self.busy.add(&busy, &nodes.processes.busy());
         self.fsyncs = self.fsyncs.zip(perf.and_then(count::total).ok()).map(|it| it.0 + it.1);
         for ((sum, after), before) in self.counts.iter_mut().zip(nodes.counts(FIGURES)?).zip(before)
         {
@@ -107,11 +109,12 @@ impl fmt::Display for Row<'_> {
         let [fsyncs, signed, checked] =
             [self.fsyncs, signed, checked].map(|it| show(it, self.answered, 2));
         let [elections, views, resent] = [elections, views, resent].map(|it| show(it, 1, 0));
+        let [nodes, busiest, client] = [self.busy.of_all(), self.busy.of_busiest(), self.busy.own]
+            .map(|it| show(Some(it.as_micros() as f64), self.answered, 1));
         write!(
             f,
-            "{} | {:>8} {fsyncs:>8} {signed:>8} {checked:>8} | {:>11} {elections:>9} {views:>11} {resent:>7}",
+            "{} | {nodes:>15} {busiest:>8} {client:>8} {fsyncs:>8} {signed:>8} {checked:>8} | {:>11} {elections:>9} {views:>11} {resent:>7}",
             lines.join(" | together with\n"),
-            show(Some(self.busy.as_micros() as f64), self.answered, 0),
             show(epochs, COUNT, 0),
         )
     }
