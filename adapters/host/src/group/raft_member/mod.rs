@@ -119,10 +119,6 @@ pub(super) struct Clients<C, Q> {
 }
 
 impl<C, Q> Clients<C, Q> {
-    pub(super) fn await_quorum(&self) -> bool {
-        !self.waiting.is_empty() || !self.reading.is_empty()
-    }
-
     /// Frees the buffers that a burst has left.
     pub(super) fn shrink(&mut self) {
         self.submitting.shrink_to_fit();
