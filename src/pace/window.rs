@@ -160,6 +160,11 @@ impl Window {
         self.bytes = self.bytes.saturating_add(bytes).min(MOST.window_bytes.max(FIRST));
     }
 
+    /// The numbers of the messages begin anew, on the same link.
+    pub const fn renumber(&mut self) {
+        self.timed = u64::MAX;
+    }
+
     /// Something was lost. If the window fits every queue, that has another reason: noise, a datagram that has overtaken another one, or a
     /// peer that was down.
     pub fn lost(&mut self) {

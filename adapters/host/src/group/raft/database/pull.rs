@@ -26,20 +26,27 @@ impl Pull {
         file: u64,
         is_state: bool,
         chunk: u32,
-        takes_ranges: bool,
+        window: Option<Window>,
     ) -> Self {
         Self {
             file,
             is_state,
             began: now,
             chunk: u64::from(chunk).max(1),
-            window: takes_ranges.then_some(Window::NEW),
+            window,
             asked: 0,
             arrived: 0,
             written: 0,
             is_whole: false,
             probed: None,
         }
+    }
+
+    /// What this file has shown of the link. The next one begins with that, and spares the round trips in which a window grows.
+    pub(super) fn window_for_next(&self) -> Window {
+        let mut window = self.window.unwrap_or_default();
+        window.renumber();
+        window
     }
 
     /// The request for a piece of at most so many bytes, and the end of that piece.

@@ -9,7 +9,7 @@ use crate::disk;
 use crate::logging::Level;
 use crate::service::database::Database;
 use crate::storage::database::spool::{Files, Spool};
-use quorate::__private::pace::Retry;
+use quorate::__private::pace::{Retry, Window};
 use quorate::id::{Index, Slot};
 use quorate::time::{Instant, Span};
 
@@ -43,6 +43,8 @@ struct Transfer {
     from: Slot,
     stage: Stage,
     takes_ranges: bool,
+    /// The window with which the next file begins.
+    window: Window,
     /// When to ask again, and how long the answer may take then.
     again_at: Instant,
     retry: Retry,
@@ -108,7 +110,8 @@ impl Receiver {
         match (message, &mut it.stage) {
             (Message::TakesRanges, _) => return it.takes_ranges = true,
             (Message::Offer { after, file, is_state, chunk }, Stage::Asks) if after == applied => {
-                it.stage = Stage::Pulls(Pull::new(now, file, is_state, chunk, it.takes_ranges));
+                let window = it.takes_ranges.then_some(it.window);
+                it.stage = Stage::Pulls(Pull::new(now, file, is_state, chunk, window));
             }
             (Message::Gone(file), Stage::Pulls(pull)) if file == pull.file && !pull.is_whole => {
                 it.stage = Stage::Asks;
@@ -208,6 +211,7 @@ impl Receiver {
                 from,
                 stage: Stage::Asks,
                 takes_ranges: false,
+                window: Window::NEW,
                 again_at: now,
                 retry: Retry::between(LEAST_WAIT, LONGEST_WAIT),
                 silent_since: now,
@@ -281,6 +285,7 @@ impl Receiver {
                     crate::observer::readable(took)
                 ),
             );
+            it.window = pull.window_for_next();
             (it.stage, self.files, self.has_part) = (Stage::Installs(pull.file), None, false);
             return Some(Arrived { is_state, length });
         }
