@@ -116,6 +116,7 @@ impl Pbft {
             out.push(Output::Fetch(stable));
         }
         self.advance_watermarks(stable);
+        self.end_turn_at_checkpoint();
         self.write(Write::Stable(stable), out);
         out.push(Output::Stable(stable));
     }

@@ -46,7 +46,8 @@ pub struct Config {
     pub timeout: Span,
     /// How long a primary may lead, counted from its first committed proposal. Then the members
     /// change to the next view. This bounds the harm of a primary that is slow, but just not slow
-    /// enough to be replaced. `None`: without limit.
+    /// enough to be replaced. The turn ends earlier if a checkpoint becomes stable in its last
+    /// quarter, because a view change costs least then. `None`: without limit.
     pub turn: Option<Span>,
     /// The shortest retransmission interval: how soon a member that makes no progress sends its status, so that others retransmit
     /// what it lacks. The interval grows with the measured round trips and queues, and with each repetition.

@@ -108,7 +108,7 @@ impl Pbft {
         let is_due = |(_, it): &(Digest, Waiting)| now >= it.since.after(timeout);
         while let Some((request, first)) = self.requests.waiting.first().copied().filter(is_due) {
             if first.was_forwarded {
-                return self.give_up_on_primary(ViewLeft::RequestOverdue, out);
+                return self.give_up_view(self.view.next(), ViewLeft::RequestOverdue, out);
             }
             self.requests.waiting.remove(request);
             let again = Waiting { since: now, was_forwarded: true, ..first };
@@ -140,15 +140,6 @@ impl Pbft {
         self.failed_views = (0..self.failed_views).find(is_enough).unwrap_or(self.failed_views);
     }
 
-    /// Leaves an active view because its primary has failed to make progress.
-    fn give_up_on_primary<X: Outbox<Output> + ?Sized>(&mut self, why: ViewLeft, out: &mut X) {
-        if self.committed <= self.opened {
-            // Nothing was committed beyond what the new-view message determined.
-            self.failed_views = self.failed_views.saturating_add(1);
-        }
-        self.leave_view(self.view.next(), why, out);
-    }
-
     /// Whether a request waits, or a vote of this member is not committed yet. Only then does
     /// [`Input::Suspect`](super::Input::Suspect) have an effect, so a host needs no failure detector
     /// at other times.
@@ -165,7 +156,7 @@ impl Pbft {
         let is_credible = usize::from(self.failed_views) < self.config.weak_quorum();
         let is_primary = self.is_active() && slot == self.primary() && slot != self.config.me;
         if is_primary && self.waits_for_primary() && is_credible {
-            self.give_up_on_primary(ViewLeft::Suspected, out);
+            self.give_up_view(self.view.next(), ViewLeft::Suspected, out);
         }
     }
 }

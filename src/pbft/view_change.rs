@@ -14,6 +14,7 @@ use super::{Evidence, Output, Pbft, ViewState, Write};
 use crate::event::{Event, Ignored, Stopped, ViewLeft};
 use crate::id::{Index, Members, Slot, View};
 use crate::machine::Outbox;
+use crate::time::Span;
 
 impl Pbft {
     /// Leaves all views before `next`, and tells the host why.
@@ -123,7 +124,33 @@ impl Pbft {
         let views = self.view_changes.iter().map(|it| it.1.view).filter(|view| *view > self.view);
         let next = views.filter(|view| wanting(*view) >= self.config.weak_quorum()).max();
         if let Some(next) = next {
-            self.leave_view(next, ViewLeft::Overtaken, out);
+            self.give_up_view(next, ViewLeft::Overtaken, out);
+        }
+    }
+
+    /// Leaves the view, and doubles the timeout if nothing was committed in it beyond what its new-view message determined.
+    ///
+    /// That also holds for a member that only follows others. With a shorter timeout than theirs, it would give up the next view alone.
+    pub(super) fn give_up_view<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        next: View,
+        why: ViewLeft,
+        out: &mut X,
+    ) {
+        if !self.is_active() || self.committed <= self.opened {
+            self.failed_views = self.failed_views.saturating_add(1);
+        }
+        self.leave_view(next, why, out);
+    }
+
+    /// Ends a turn that is in its last quarter, because a checkpoint has become stable.
+    ///
+    /// The messages of a view change carry a certificate for each position after the stable checkpoint, so they are shortest now. At any other
+    /// time they can take longer than the timeout on a narrow link, and several views fail in a row.
+    pub(super) fn end_turn_at_checkpoint(&mut self) {
+        let quarter = self.config.turn.map_or(Span::ZERO, |it| it.divided(4));
+        if self.turn_ends.is_some_and(|at| at.since(self.now) <= quarter) {
+            self.turn_ends = Some(self.now);
         }
     }
 
@@ -176,10 +203,18 @@ impl Pbft {
         }
     }
 
-    /// The new view has not begun in time: goes on to the next one.
+    /// The new view has not begun here in time: goes on to the next one, unless the statuses of `f + 1` members show that it has begun.
+    ///
+    /// One of those is correct, and passes the new-view message on or leaves the view. So that message is only late. A member that went on
+    /// alone would commit nothing until the others follow it.
     pub(super) fn view_timed_out<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
-        self.failed_views = self.failed_views.saturating_add(1);
-        self.leave_view(self.view.next(), ViewLeft::Fruitless, out);
+        let statuses = self.heard.iter().map(|it| &it.status);
+        let begun = statuses.filter(|it| it.view == self.view && it.is_active).count();
+        if begun >= self.config.weak_quorum() {
+            self.new_view_due = Some(self.now.after(self.timeout()));
+        } else {
+            self.give_up_view(self.view.next(), ViewLeft::Fruitless, out);
+        }
     }
 
     /// Handles a new-view message. Any member may have passed it on, but the primary of the view

@@ -701,3 +701,49 @@ fn a_member_fetches_a_state_at_once_only_if_it_is_beyond_its_window() {
     });
     assert_eq!(fetches, [false, true]);
 }
+
+#[test]
+fn a_member_that_follows_others_out_of_a_fruitless_view_waits_as_long_as_they_do() {
+    let mut c = Alone::new(4, 0);
+    leave(&mut c, [2, 3], 1);
+    c.pass(Span::millis(1_999));
+    assert_eq!(c.machine.view(), View::new(1));
+    c.pass(Span::millis(1));
+    assert_eq!(c.machine.view(), View::new(2));
+}
+
+#[test]
+fn a_member_waits_for_a_late_new_view_message_while_a_correct_member_is_in_that_view() {
+    let status = |view, is_active| {
+        let [stable, committed, prepared] = [Index::ZERO; 3];
+        let view = View::new(view);
+        let changes = members([1, 2, 3]);
+        Message::Status(Status { view, is_active, changes, stable, committed, prepared })
+    };
+    let mut c = Alone::new(4, 0);
+    leave(&mut c, [2, 3], 1);
+    c.receive(1, status(1, true));
+    c.receive(2, status(1, true));
+    c.pass(Span::secs(10));
+    assert_eq!(c.machine.view(), View::new(1));
+    c.receive(2, status(2, false));
+    c.pass(Span::secs(2));
+    assert_eq!(c.machine.view(), View::new(2), "the one that remains may lie");
+}
+
+#[test]
+fn a_turn_ends_at_a_stable_checkpoint_in_its_last_quarter() {
+    let views = [44_999, 45_000].map(|millis| {
+        let mut c = Alone::new(4, 2);
+        for index in 1..=8 {
+            let value = c.value(index);
+            c.votes([0, 1], Phase::Prepare, 0, index, value);
+            c.votes([0, 1], Phase::Commit, 0, index, value);
+        }
+        c.pass(Span::millis(millis));
+        c.step(Input::Stable(stable(8, 1, [0, 1, 3]))).expect("it may come");
+        c.pass(Span::millis(1));
+        c.machine.view().number()
+    });
+    assert_eq!(views, [0, 1]);
+}
