@@ -61,7 +61,7 @@ impl Pbft {
     }
 
     /// Handles a stable checkpoint from any sender. It takes effect when this member has committed
-    /// everything up to there, and at the latest with this member's next status.
+    /// everything up to there. Otherwise it does with a status, unless the rest [may be late](Self::may_be_late).
     pub(super) fn on_stable(&mut self, stable: Stable) {
         let is_sound = stable.is_sound(self.config.members, &self.config.floor);
         let index = stable.checkpoint.index;
@@ -89,10 +89,31 @@ impl Pbft {
             }
             at = at.saturating_add(1);
         }
-        let is_awaited = |index| self.committed < index && index <= self.window.high();
+        let is_awaited = |index| self.reached() < index && index <= self.window.high();
         if let Some(stable) = self.stable_ahead.filter(|it| !is_awaited(it.checkpoint.index)) {
             self.adopt_stable(stable, out);
         }
+    }
+
+    /// Whether the host fetches the state of the stable checkpoint, or of an earlier one.
+    pub(super) fn is_fetching(&self) -> bool {
+        self.stored < self.window.low()
+    }
+
+    /// Up to where this member has what it needs. One that fetches a state keeps each committed payload, and has those that it has voted for.
+    fn reached(&self) -> Index {
+        if self.is_fetching() { self.committed.min(self.voted) } else { self.committed }
+    }
+
+    /// Whether a member that fetches a state still waits for the positions up to a stable checkpoint.
+    ///
+    /// Their messages wait in the same queues as the parts of the state, for longer than between two statuses. If the member skipped one
+    /// position, it could not continue from that state, and its transfer would begin anew. It gives up when it lacks more than one
+    /// interval, or when nothing has changed for a timeout.
+    pub(super) fn may_be_late(&self, checkpoint: Index) -> bool {
+        self.is_fetching()
+            && checkpoint.above(self.reached()) <= self.config.interval.into()
+            && self.now.since(self.advanced_at) < self.config.timeout
     }
 
     /// Reports that this member's state is wrong, if it differs from one that at least one correct

@@ -62,9 +62,9 @@ struct Stage {
 impl Pbft {
     /// Sends this member's status.
     pub(super) fn retransmit<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
-        if let Some(stable) = self.stable_ahead {
-            // The commits up to there have not arrived since the last status, and the others may
-            // have discarded them.
+        if let Some(stable) = self.stable_ahead.filter(|it| !self.may_be_late(it.checkpoint.index))
+        {
+            // The commits up to there have not arrived, and the others may have discarded them.
             self.adopt_stable(stable, out);
         }
         // Request the missing payload again.
@@ -94,7 +94,7 @@ impl Pbft {
 
     /// Whether a client's request waits, or the host fetches the state of the stable checkpoint.
     fn is_urgent(&self) -> bool {
-        !self.requests.is_empty() || self.stored < self.window.low()
+        !self.requests.is_empty() || self.is_fetching()
     }
 
     /// Whether this member waits for a message of another one.

@@ -26,7 +26,7 @@ impl Machine for Pbft {
         let resend = self.pace.due().unwrap_or(Instant::ORIGIN);
         let request = self.requests.deadline(self.timeout()).filter(|_| self.is_active());
         // A host may repeat its request for a state with each tick.
-        let fetch = (self.stored < self.window.low()).then(|| self.now.after(self.config.resend));
+        let fetch = self.is_fetching().then(|| self.now.after(self.config.resend));
         let others = [self.new_view_due, self.turn_ends, request, fetch, self.stamp_due()];
         Some(others.into_iter().flatten().fold(resend, Instant::min))
     }
