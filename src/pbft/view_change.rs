@@ -143,14 +143,15 @@ impl Pbft {
         self.leave_view(next, why, out);
     }
 
-    /// Ends a turn that is in its last quarter, because a checkpoint has become stable.
+    /// Ends a turn that is in its last quarter half a timeout from now, because a checkpoint has become stable.
     ///
-    /// The messages of a view change carry a certificate for each position after the stable checkpoint, so they are shortest now. At any other
-    /// time they can take longer than the timeout on a narrow link, and several views fail in a row.
+    /// The messages of a view change carry a certificate for each position after the stable checkpoint, so they are short then. At any other
+    /// time they can take longer than the timeout on a narrow link, and several views fail in a row. The next view does not repeat the
+    /// positions before the checkpoint, so a member whose votes wait in a queue gets the half timeout for them.
     pub(super) fn end_turn_at_checkpoint(&mut self) {
         let quarter = self.config.turn.map_or(Span::ZERO, |it| it.divided(4));
-        if self.turn_ends.is_some_and(|at| at.since(self.now) <= quarter) {
-            self.turn_ends = Some(self.now);
+        if let Some(end) = self.turn_ends.filter(|at| at.since(self.now) <= quarter) {
+            self.turn_ends = Some(end.min(self.now.after(self.config.timeout.divided(2))));
         }
     }
 

@@ -732,7 +732,7 @@ fn a_member_waits_for_a_late_new_view_message_while_a_correct_member_is_in_that_
 }
 
 #[test]
-fn a_turn_ends_at_a_stable_checkpoint_in_its_last_quarter() {
+fn a_turn_ends_soon_after_a_stable_checkpoint_in_its_last_quarter() {
     let views = [44_999, 45_000].map(|millis| {
         let mut c = Alone::new(4, 2);
         for index in 1..=8 {
@@ -742,8 +742,21 @@ fn a_turn_ends_at_a_stable_checkpoint_in_its_last_quarter() {
         }
         c.pass(Span::millis(millis));
         c.step(Input::Stable(stable(8, 1, [0, 1, 3]))).expect("it may come");
+        c.pass(Span::millis(499));
+        assert_eq!(c.machine.view(), View::ZERO, "others may still wait for votes");
         c.pass(Span::millis(1));
         c.machine.view().number()
     });
     assert_eq!(views, [0, 1]);
+}
+
+#[test]
+fn a_member_that_fetches_a_state_waits_a_timeout_for_the_votes_before_the_next_checkpoint() {
+    let mut c = Alone::new(4, 3);
+    c.step(Input::Stable(stable(32, 1, [0, 1, 2]))).expect("it may come");
+    c.step(Input::Stable(stable(40, 2, [0, 1, 2]))).expect("it may come");
+    c.pass(Span::millis(900));
+    assert_eq!(c.machine.stable().checkpoint.index, Index::new(32));
+    c.pass(Span::millis(400));
+    assert_eq!(c.machine.stable().checkpoint.index, Index::new(40));
 }
