@@ -207,9 +207,10 @@ impl Pbft {
     /// The new view has not begun here in time: goes on to the next one, unless the statuses of `f + 1` members show that it has begun.
     ///
     /// One of those is correct, and passes the new-view message on or leaves the view. So that message is only late. A member that went on
-    /// alone would commit nothing until the others follow it.
+    /// alone would commit nothing until the others follow it. A status can be replayed, so it does not count once its sender has left the view.
     pub(super) fn view_timed_out<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
-        let statuses = self.heard.iter().map(|it| &it.status);
+        let has_left = |slot| self.view_change_of(slot).is_some_and(|it| it.view > self.view);
+        let statuses = self.heard.iter().filter(|it| !has_left(it.from)).map(|it| &it.status);
         let begun = statuses.filter(|it| it.view == self.view && it.is_active).count();
         if begun >= self.config.weak_quorum() {
             self.new_view_due = Some(self.now.after(self.timeout()));

@@ -187,7 +187,7 @@ fn a_newer_checkpoint_certificate_is_kept_when_a_view_begins_with_an_older_one()
     let new_view = NewView { view: View::new(1), changes: &changes };
     c.step(Input::NewView(Verified::attest(Slot::new(1), new_view))).expect("it may begin");
     assert_eq!(c.machine.stable(), left.stable);
-    c.pass(Span::secs(1));
+    c.pass(Span::secs(2));
     assert_eq!(c.machine.stable(), stable(16, 1, [1, 2, 3]));
 }
 

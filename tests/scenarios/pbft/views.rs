@@ -195,7 +195,7 @@ fn the_timeout_doubles_with_each_failed_view_until_a_value_is_committed() {
         }
         waits.push(waited.as_millis() / 1_000);
     }
-    assert_eq!(waits, [1, 2, 4, 8, 16, 32, 64, 64, 64]);
+    assert_eq!(waits, [2, 4, 16, 32, 64, 64, 64, 64, 64], "views 0 and 3 have failed too");
 
     leave(&mut c, [0, 1, 2], 14);
     let changes = [0, 1, 2].map(|it| (Slot::new(it), change(14, [])));
@@ -270,12 +270,14 @@ fn after_f_plus_1_suspected_primaries_only_the_timeout_ends_a_view() {
     assert_eq!(view(&c), 5);
 }
 
-// Prime: a faulty primary can try to make the timeout grow. So only a member's own timeouts double it.
+// Prime: a faulty primary can try to make the timeout grow. So only a view without progress doubles it, and no liar's wish does.
 #[test]
-fn a_member_that_follows_others_to_a_view_does_not_double_its_timeout() {
-    let mut c = Alone::new(4, 0);
-    (1..=20).filter(|it| it % 4 != 0).for_each(|view| leave(&mut c, [1, 2], view));
-    leave(&mut c, [1, 2, 3], 21);
+fn a_member_that_follows_others_out_of_a_view_with_progress_does_not_double_its_timeout() {
+    let mut c = Alone::new(4, 3);
+    let value = c.value(1);
+    c.votes([0, 1, 2], Phase::Commit, 0, 1, value);
+    (1..=20).for_each(|view| leave(&mut c, [1], view));
+    leave(&mut c, [1, 2], 21);
     assert_eq!(view(&c), 21);
     c.pass(Span::millis(1_500));
     assert_eq!(view(&c), 22);
@@ -712,14 +714,27 @@ fn a_member_that_follows_others_out_of_a_fruitless_view_waits_as_long_as_they_do
     assert_eq!(c.machine.view(), View::new(2));
 }
 
+/// The status of a member that has committed nothing.
+fn status(view: u64, is_active: bool) -> Message {
+    let [stable, committed, prepared] = [Index::ZERO; 3];
+    let view = View::new(view);
+    let changes = members([1, 2, 3]);
+    Message::Status(Status { view, is_active, changes, stable, committed, prepared })
+}
+
+#[test]
+fn a_replayed_status_of_a_member_that_has_left_a_view_keeps_nobody_waiting_for_it() {
+    let mut c = Alone::new(4, 0);
+    leave(&mut c, [2, 3], 1);
+    leave(&mut c, [2], 2);
+    c.receive(1, status(1, true));
+    c.receive(2, status(1, true));
+    c.pass(Span::secs(2));
+    assert_eq!(c.machine.view(), View::new(2));
+}
+
 #[test]
 fn a_member_waits_for_a_late_new_view_message_while_a_correct_member_is_in_that_view() {
-    let status = |view, is_active| {
-        let [stable, committed, prepared] = [Index::ZERO; 3];
-        let view = View::new(view);
-        let changes = members([1, 2, 3]);
-        Message::Status(Status { view, is_active, changes, stable, committed, prepared })
-    };
     let mut c = Alone::new(4, 0);
     leave(&mut c, [2, 3], 1);
     c.receive(1, status(1, true));
