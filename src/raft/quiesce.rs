@@ -12,7 +12,7 @@
 //! wakes it with a suspicion of the leader itself.
 //! - The leader then begins a round at once, unless new entries wake the followers. It counts the time without
 //!   messages against no follower.
-//! - A follower sends a message to its leader, which wakes the leader too, unless it has new entries to acknowledge anyway.
+//! - A follower sends a message to its leader, which wakes the leader too, unless that has sent it new entries.
 //!   It restarts its election timer.
 //!   It gives the leader one election timeout to answer before it votes for another. So a member that
 //!   restarts and finds no leader wakes the group, but does not depose the leader.
@@ -163,6 +163,7 @@ impl Raft {
         let now = self.now;
         let receivers = self.log_receivers();
         let last = self.log.last();
+        let leader = self.leader();
         match &mut self.role {
             Role::Leader(leading) => {
                 leading.quiesced = false;
@@ -177,8 +178,8 @@ impl Raft {
                 following.quiesced = false;
                 let has_entries = matches!(
                     input,
-                    Input::Message { message: Message::Append { prev, count: 1.., .. }, .. }
-                        if *prev == last
+                    Input::Message { from, message: Message::Append { prev, count: 1.., .. } }
+                        if Some(*from) == leader && *prev == last
                 );
                 if !has_entries {
                     following.acknowledge_again();

@@ -113,6 +113,15 @@ fn a_woken_leader_probes_a_follower_that_has_less_than_before() {
     assert!(matches!(probe, Some(Message::Append { prev, count: 4, .. }) if prev == hint));
 }
 
+// Otherwise a liar could wake the followers alone. They would miss the heartbeats of their quiesced leader, and depose it.
+#[test]
+fn a_follower_that_is_woken_by_the_entries_of_another_follower_wakes_its_leader() {
+    let mut c = quiesced_group(3);
+    let last = c.last(0);
+    c.say(2, 1, append(1, last, (1, 1), 0));
+    assert!(matches!(c.newest(1, 0), Some(Message::Matched { .. })), "{}", c.story());
+}
+
 #[test]
 fn a_group_with_a_lagging_or_missing_member_does_not_quiesce() {
     let mut c = Group::new(3, setup(3));
