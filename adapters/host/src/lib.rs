@@ -82,6 +82,8 @@ compile_error!(
 #[doc(hidden)]
 pub mod client;
 #[cfg(feature = "node")]
+mod client_machine;
+#[cfg(feature = "node")]
 pub mod clock;
 #[cfg(feature = "node")]
 pub mod config;
@@ -128,15 +130,11 @@ pub mod __private {
         WAITING, asked_in, file_lacks, forced, has_other_key, hear, ids, is_pending,
         may_stay_pending, pending, pending_in, replacing, suits, using_files, with_council,
     };
-    pub use crate::client::multiplex::{Multiplexer, Pending, Sharing};
     pub use crate::client::plumbing::{
-        AdminRequestExt, AskingExt, CallerExt, OperatorExt, ProcedureExt, RouterExt,
-        SignedRequestExt, force_replace, raise_version,
+        CallerExt, OperatorExt, RouterExt, SignedRequestExt, force_replace, raise_version,
     };
     pub use crate::client::refounding::{Exchange, Refounded, refound};
-    pub use crate::client::signed::batch::Batch;
-    pub use crate::client::tracker::{Answers, Progress, Tracker};
-    pub use crate::client::waiting::{COMMANDS, CommandWindow, time_left};
+    pub use crate::client::tracker::Progress;
     pub use crate::config::kind::outline;
     pub use crate::disk::access::create_like;
     pub use crate::group::cluster::anew::replica_in;
@@ -150,9 +148,12 @@ pub mod __private {
     pub use crate::start::certified::plumbing::TrustExt;
     pub use crate::storage::unmerged::on_platform::merge_commands;
     pub use crate::wire::census::{CENSUS, Census, Condition, GroupHealth, Presence};
-    pub use crate::wire::connect::{
-        LONGEST_STEP, LOOKING, Lookup, Race, backoff, link_patience, widen_backlog,
-    };
+    pub use crate::wire::connect::{Lookup, Race, widen_backlog};
+
+    /// The machine of all clients.
+    pub mod client {
+        pub use crate::client_machine::*;
+    }
 
     /// The explicit founding.
     pub mod founding {

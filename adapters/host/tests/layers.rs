@@ -4,9 +4,26 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The modules of this crate. Each may import those before it.
-const LAYERS: [&str; 18] = [
-    "sorted", "text", "logging", "clock", "disk", "wire", "service", "tls", "signing", "config",
-    "observer", "storage", "group", "client", "start", "server", "stream", "legacy",
+const LAYERS: [&str; 19] = [
+    "sorted",
+    "text",
+    "logging",
+    "clock",
+    "disk",
+    "wire",
+    "service",
+    "tls",
+    "signing",
+    "config",
+    "observer",
+    "storage",
+    "group",
+    "client",
+    "start",
+    "server",
+    "client_machine",
+    "stream",
+    "legacy",
 ];
 
 /// What reads a clock, starts or blocks a thread, or opens a file or a socket.

@@ -117,7 +117,6 @@ pub use {
 #[doc(hidden)]
 pub mod __private {
     pub use crate::client::ask::raw::{exchange, signed_log};
-    pub use crate::client::connect::{Steps, pass_over, tcp, timed_out};
     pub use crate::client::group::{handle, recovery::groups, service::probe};
     pub use crate::client::mismatch::why_silent;
     pub use crate::workers::Workers;

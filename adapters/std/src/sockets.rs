@@ -17,11 +17,19 @@ const CLIENTS: usize = 256;
 const MARK: usize = 1 << (usize::BITS - 1);
 
 /// A socket that makes no system call to find out that nothing has arrived.
-struct Socket {
-    tcp: TcpStream,
-    is_readable: bool,
+pub(crate) struct Socket {
+    pub(crate) tcp: TcpStream,
+    pub(crate) is_readable: bool,
+    /// Whether it has refused bytes.
+    pub(crate) is_full: bool,
     /// Whether the other end has closed it. No further event says so.
     is_shut: bool,
+}
+
+impl Socket {
+    pub(crate) const fn new(tcp: TcpStream) -> Self {
+        Self { tcp, is_readable: true, is_full: false, is_shut: false }
+    }
 }
 
 impl Read for Socket {
@@ -40,11 +48,11 @@ impl Read for Socket {
 
 impl Write for Socket {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.tcp.write(bytes)
+        self.tcp.write(bytes).inspect_err(|_| self.is_full = true)
     }
 
     fn write_vectored(&mut self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
-        self.tcp.write_vectored(slices)
+        self.tcp.write_vectored(slices).inspect_err(|_| self.is_full = true)
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -219,7 +227,7 @@ impl Sockets {
         match tcp.and_then(|mut tcp| self.registry.register(&mut tcp, token, both).map(|()| tcp)) {
             Ok(tcp) => {
                 stream.configure(&tcp);
-                let socket = Socket { tcp, is_readable: true, is_shut: false };
+                let socket = Socket::new(tcp);
                 self.connections.insert(
                     stream.id(),
                     Connection { socket, stream, is_ready: false, is_ordered: false },

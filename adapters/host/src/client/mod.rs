@@ -16,7 +16,6 @@ pub mod join;
 pub mod lease;
 pub mod links;
 pub mod members;
-pub(crate) mod multiplex;
 pub(crate) mod plumbing;
 pub(crate) mod refounding;
 pub mod session;

@@ -2,10 +2,9 @@
 
 #![allow(missing_docs, clippy::missing_errors_doc, reason = "each calls the item of its name")]
 
-use super::admin::AdminRequest;
-use super::group::{Procedure, Router, SignedRequest};
+use super::group::{Router, SignedRequest};
 use super::hybrid_cluster::{Transport, operator::Operator};
-use super::session::{Asking, Failure};
+use super::session::Failure;
 use super::signed::Caller;
 use crate::group::cluster::directory;
 use crate::group::council::Monitor;
@@ -14,8 +13,6 @@ use crate::service::application::{Application, Command};
 use quorate::codec::Codec;
 use quorate::id::NodeId;
 use quorate::rules::RulesNumber;
-use quorate::time::{Instant, Now, Span};
-use std::time::Duration;
 
 #[must_use]
 pub const fn force_replace(node: NodeId) -> directory::Command {
@@ -25,16 +22,6 @@ pub const fn force_replace(node: NodeId) -> directory::Command {
 #[must_use]
 pub const fn raise_version<A: Application>(rules: RulesNumber, to: u32) -> Command<A> {
     Command::RaiseVersion(rules, to)
-}
-
-pub trait AdminRequestExt {
-    fn timeout(&self) -> Duration;
-}
-
-impl AdminRequestExt for AdminRequest {
-    fn timeout(&self) -> Duration {
-        Self::timeout(self)
-    }
 }
 
 pub trait RouterExt {
@@ -53,16 +40,6 @@ impl RouterExt for Router {
     }
 }
 
-pub trait ProcedureExt {
-    fn longest(&self, elapsed: Duration) -> Duration;
-}
-
-impl ProcedureExt for Procedure {
-    fn longest(&self, elapsed: Duration) -> Duration {
-        Self::longest(self, elapsed)
-    }
-}
-
 pub trait SignedRequestExt: Sized {
     fn certify(send: impl Fn(Self) -> Result<u32, Failure>) -> Result<u32, Failure>;
 }
@@ -70,31 +47,6 @@ pub trait SignedRequestExt: Sized {
 impl SignedRequestExt for SignedRequest<u32> {
     fn certify(send: impl Fn(Self) -> Result<u32, Failure>) -> Result<u32, Failure> {
         Self::certify(send)
-    }
-}
-
-pub trait AskingExt {
-    fn steps(&self, node: u8) -> (Span, Instant);
-    fn identify_by(&self, now: Instant, node: u8) -> Instant;
-    fn connected(&mut self, now: Now, round_trip: Span);
-    fn was_crowded_out(&self) -> bool;
-}
-
-impl<S: Service> AskingExt for Asking<S> {
-    fn steps(&self, node: u8) -> (Span, Instant) {
-        Self::steps(self, node)
-    }
-
-    fn identify_by(&self, now: Instant, node: u8) -> Instant {
-        Self::identify_by(self, now, node)
-    }
-
-    fn connected(&mut self, now: Now, round_trip: Span) {
-        Self::connected(self, now, round_trip)
-    }
-
-    fn was_crowded_out(&self) -> bool {
-        Self::was_crowded_out(self)
     }
 }
 

@@ -13,14 +13,14 @@ use quorate::id::{GroupId, NodeId};
 use std::time::Duration;
 
 /// The answers to a tracker's questions, or what has happened instead.
-pub type Answers = Result<[ReplyBody<(), ()>; 3], Heard<Reply<(), ()>>>;
+pub(crate) type Answers = Result<[ReplyBody<(), ()>; 3], Heard<Reply<(), ()>>>;
 
 /// The answers about the members and the mode, and the status if it was asked for.
 type Said = (ReplyBody<(), ()>, ReplyBody<(), ()>, Option<ReplyBody<(), ()>>);
 
 /// Remembers what was told last. The runtime sends the [questions](Self::questions) to one [node](Self::node) again and again.
 #[derive(Debug)]
-pub struct Tracker {
+pub(crate) struct Tracker {
     group: GroupId,
     has_mode: bool,
     /// The first is asked. If it does not answer, it becomes the last.
@@ -37,13 +37,13 @@ pub struct Tracker {
 
 impl Tracker {
     /// The pause before the node is asked again.
-    pub const PAUSE: Duration = Duration::from_millis(50);
+    pub(crate) const PAUSE: Duration = Duration::from_millis(50);
 
     /// A tracker for a handle. A node with many groups has no mode.
     ///
     /// # Errors
     /// [`Failure::Refused`] in a group with PBFT alone.
-    pub fn new(router: &Router) -> Result<Self, Failure> {
+    pub(crate) fn new(router: &Router) -> Result<Self, Failure> {
         let contact = router.contact();
         if contact.council.is_some() {
             return Err(Failure::Refused(NO_LEADER.to_owned()));
@@ -62,7 +62,7 @@ impl Tracker {
     }
 
     /// Begins a wait for a change.
-    pub fn begin(&mut self) {
+    pub(crate) fn begin(&mut self) {
         // A task acts on a term, so only a new answer tells one.
         self.said[3].clone_from(&self.told[3]);
         self.restart_timeout();
@@ -74,14 +74,14 @@ impl Tracker {
 
     /// The address of the node to ask, its group, and how long to wait for all answers.
     #[must_use]
-    pub fn node(&self) -> (&str, GroupId, Duration) {
+    pub(crate) fn node(&self) -> (&str, GroupId, Duration) {
         let longest = if self.nodes.len() > 1 { PATIENCE } else { WITHIN };
         (self.nodes.first().map_or("", String::as_str), self.group, self.within.min(longest))
     }
 
     /// That time is for each step. This one is for all.
     #[must_use]
-    pub const fn timeout(&self) -> Duration {
+    pub(crate) const fn timeout(&self) -> Duration {
         self.within
     }
 
@@ -89,7 +89,7 @@ impl Tracker {
     ///
     /// # Errors
     /// As [`frame::encode`].
-    pub fn questions(&self) -> Result<[Vec<u8>; 3], frame::Error> {
+    pub(crate) fn questions(&self) -> Result<[Vec<u8>; 3], frame::Error> {
         Ok([
             super::session::request(self.group, Ask::Members)?,
             request_under(DEGRADED, self.group)?,
@@ -99,7 +99,7 @@ impl Tracker {
 
     /// Whether the next questions go to the node that has given these answers, so that its connection can stay.
     #[must_use]
-    pub const fn stays(answers: &[ReplyBody<(), ()>; 3]) -> bool {
+    pub(crate) const fn stays(answers: &[ReplyBody<(), ()>; 3]) -> bool {
         !matches!(answers, [ReplyBody::NotLeader { leader: Some(_) }, ..])
     }
 
@@ -107,7 +107,7 @@ impl Tracker {
     ///
     /// # Errors
     /// [`Failure`] if no node has listed the members for the timeout of the handle.
-    pub fn hear(&mut self, heard: Answers, elapsed: Duration) -> Result<(), Failure> {
+    pub(crate) fn hear(&mut self, heard: Answers, elapsed: Duration) -> Result<(), Failure> {
         self.hear_some(heard.map(|[members, mode, status]| (members, mode, Some(status))), elapsed)
     }
 
@@ -156,12 +156,12 @@ impl Tracker {
     }
 
     /// The last entry that the node has applied, as far as it has said.
-    pub const fn take_applied(&mut self) -> Option<u64> {
+    pub(crate) const fn take_applied(&mut self) -> Option<u64> {
         self.applied.take()
     }
 
     /// The next change that was not told yet.
-    pub fn take(&mut self) -> Option<Change> {
+    pub(crate) fn take(&mut self) -> Option<Change> {
         let (said, told) =
             self.said.iter().zip(&mut self.told).find(|(said, told)| *said != *told)?;
         told.clone_from(said);

@@ -5,14 +5,14 @@ use std::cmp::Ordering;
 use std::time::Duration;
 
 /// The most commands under way that need a quorum.
-pub const COMMANDS: usize = 256;
+pub(crate) const COMMANDS: usize = 256;
 
 /// After so many commands in a row that kept their sessions, one more may be under way. A faster rise keeps evicting sessions under overload.
 const CALM: usize = 1_024;
 
 /// How many commands may be under way. That falls while the group evicts sessions that are in use, and rises again afterwards.
 #[derive(Default, Debug)]
-pub struct CommandWindow {
+pub(crate) struct CommandWindow {
     lost: usize,
     calm: usize,
 }
@@ -20,12 +20,12 @@ pub struct CommandWindow {
 impl CommandWindow {
     /// The number of commands.
     #[must_use]
-    pub const fn size(&self) -> usize {
+    pub(crate) const fn size(&self) -> usize {
         COMMANDS - self.lost
     }
 
     /// Counts a command that has ended. Returns how the new size compares with the former; they differ by one at most.
-    pub fn count(&mut self, was_crowded_out: bool) -> Ordering {
+    pub(crate) fn count(&mut self, was_crowded_out: bool) -> Ordering {
         let before = self.size();
         self.calm = if was_crowded_out { 0 } else { (self.calm + 1) % CALM };
         if was_crowded_out {
@@ -40,7 +40,7 @@ impl CommandWindow {
 /// What is left of the timeout of a request that has waited for its turn. `None` if that is less than a tenth: the request is then not sent.
 /// Under overload every request would otherwise be sent just before its timeout, and the group would work for callers that have gone.
 #[must_use]
-pub fn time_left(within: Duration, waited: Duration) -> Option<Duration> {
+pub(crate) fn time_left(within: Duration, waited: Duration) -> Option<Duration> {
     within.checked_sub(waited).filter(|left| *left >= within / 10)
 }
 

@@ -268,7 +268,8 @@ impl Io {
         let it = self.connections.open.get_mut(&id)?;
         match (report, it.peer) {
             (Report::Gone, _) => self.forget(id),
-            (Report::Accepted(_) | Report::Connected(_), _) | (_, Peer::Leaving) => {}
+            (Report::Accepted(_) | Report::Connected(_) | Report::Alerted, _) => {}
+            (_, Peer::Leaving) => {}
             (Report::Frames(frames), peer) => {
                 if let Peer::Client(_) = peer {
                     it.silent_at = self.now.mono.after(IDLE);

@@ -140,6 +140,8 @@ pub(crate) enum Report {
     },
     /// It has taken all that waited.
     Drained,
+    /// The other end has sent an alert of TLS in the place of its hello, and has hung up. `Ended` follows.
+    Alerted,
     /// Nothing more is read. What is sent may still arrive.
     Ended(frame::Error),
     Gone,
@@ -244,6 +246,8 @@ pub(crate) enum Lane {
     Message,
     /// Long data that a member has asked for. It has a limit of its own, so that it displaces no vote.
     Bulk,
+    /// A request of a client. It is never dropped: the client sends no more while the socket is stuck.
+    Request,
 }
 
 /// Work that blocks or takes long: writing to a disk, resolving a name, checking signatures.
@@ -259,7 +263,7 @@ enum Work {
 }
 
 impl Job {
-    pub(super) fn new(work: impl FnOnce() -> Happened + Send + 'static) -> Self {
+    pub(crate) fn new(work: impl FnOnce() -> Happened + Send + 'static) -> Self {
         Self { work: Work::Fixed(Box::new(work)), is_awaited: false }
     }
 

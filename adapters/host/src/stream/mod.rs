@@ -23,6 +23,9 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::net::SocketAddr;
 use std::os::fd::AsFd;
 
+/// How an alert of TLS begins. A node that demands TLS sends one when it receives a frame.
+const ALERT: [u8; 2] = [0x15, 3];
+
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
     /// The runtime still opens the connection.
@@ -168,6 +171,9 @@ impl Stream {
                 }
                 Err(error) => {
                     self.phase = Phase::Ended;
+                    if self.is_of_member && self.inbox.unread().starts_with(&ALERT) {
+                        self.report(Report::Alerted, inputs);
+                    }
                     self.report(Report::Ended(error), inputs);
                 }
             }

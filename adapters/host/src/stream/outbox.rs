@@ -18,6 +18,7 @@ impl Lane {
         match self {
             Self::Reply | Self::Signed => frame::MOST,
             Self::Message => 2 * frame::MOST,
+            Self::Request => usize::MAX,
             Self::Bulk => 2 << 20,
         }
     }
@@ -29,16 +30,16 @@ pub(super) struct Outbox {
     /// How many bytes of the first frame are written.
     written: usize,
     /// How many frames wait in each lane, and how many bytes.
-    taken: [(usize, usize); 4],
+    taken: [(usize, usize); 5],
 }
 
 impl Outbox {
-    /// Adds a frame, or drops it if its lane has no room. Replies are never dropped.
+    /// Adds a frame, or drops it if its lane has no room. Replies and requests are never dropped.
     #[inline]
     pub(super) fn push(&mut self, frame: Bytes, lane: Lane) {
         let (length, (frames, bytes)) = (frame.as_ref().len(), &mut self.taken[lane as usize]);
-        if lane == Lane::Reply || *frames == 0 || *frames < FRAMES && *bytes + length <= lane.most()
-        {
+        let has_room = *frames == 0 || *frames < FRAMES && *bytes + length <= lane.most();
+        if has_room || matches!(lane, Lane::Reply | Lane::Request) {
             (*frames, *bytes) = (*frames + 1, *bytes + length);
             self.frames.push_back((frame, lane));
         }

@@ -24,11 +24,11 @@ const PROMPT: Span = Span::millis(50);
 const USABLE: Span = Span::secs(30);
 
 /// What is said of a node whose name the name server has not answered yet.
-pub const LOOKING: &str = "timed out looking up its name: check the name server";
+pub(crate) const LOOKING: &str = "timed out looking up its name: check the name server";
 
 /// The least pause before the next attempt to connect, when attempts have failed for so long.
 #[must_use]
-pub fn backoff(failing: Span) -> Span {
+pub(crate) fn backoff(failing: Span) -> Span {
     failing.divided(32).min(Span::millis(500))
 }
 
@@ -53,11 +53,11 @@ pub(crate) fn patience(usual: Span, timeouts: usize, nodes: usize) -> Span {
 }
 
 /// The most time of a step that no caller ends. TCP repeats ever more seldom, so a longer attempt would miss a node that returns.
-pub const LONGEST_STEP: Span = Span::secs(8);
+pub(crate) const LONGEST_STEP: Span = Span::secs(8);
 
 /// How long such a step may take after so many timeouts, of which `round` make one round.
 #[must_use]
-pub fn link_patience(usual: Span, timeouts: usize, round: usize) -> Span {
+pub(crate) fn link_patience(usual: Span, timeouts: usize, round: usize) -> Span {
     patience(usual, timeouts, round).min(LONGEST_STEP)
 }
 

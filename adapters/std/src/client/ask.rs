@@ -1,14 +1,13 @@
 //! Administrative requests to a group: the status of a node, the list of members, joining and leaving.
 
-use crate::client::connect::{Steps, tcp};
-use crate::client::{Failure, download, exchange, inquire};
+use super::Failure;
+use super::event_loop::EventLoop;
 use quorate::id::{GroupId, NodeId, Slot};
-use quorate_host::__private::AdminRequestExt as _;
-use quorate_host::__private::founding::{self, Founding};
-use quorate_host::client::admin::{self, AdminRequest, Next, left_in, members_in};
-use quorate_host::client::backup::Download;
+use quorate_host::__private::client::{self, Steps};
+use quorate_host::client::admin::{self, AdminRequest, left_in, members_in};
+use quorate_host::client::backup::{Download, copy_export};
 use quorate_host::client::join::{Joining, NotJoined};
-use quorate_host::client::session::{KnownGroup, request, status_in};
+use quorate_host::client::session::{request, status_in};
 use quorate_host::config::ServerConfig;
 use quorate_host::start::certified::Refusal;
 use quorate_host::storage::backup::Backup;
@@ -16,11 +15,7 @@ use quorate_host::tls::Identity;
 use quorate_host::wire::introduction::Description;
 use quorate_host::wire::protocol::{Ask, Member, ReplyBody, Status};
 use quorate_host::wire::{diagnostics, frame};
-use std::thread;
-use std::time::{Duration, Instant};
-
-/// The pause before nodes are asked for a backup again.
-const PAUSE: Duration = Duration::from_millis(50);
+use std::time::Duration;
 
 /// Asks the nodes of a group about themselves, and about the group.
 #[derive(Clone, Debug, Default)]
@@ -42,6 +37,17 @@ impl Asker {
         self.longest = longest;
         self
     }
+
+    /// Gives some work a machine of its own, and waits for it.
+    pub(crate) fn wait<T>(&self, work: impl AsyncFnOnce(client::Asker) -> T) -> T {
+        let event_loop = EventLoop::own(self.identity.clone());
+        event_loop.wait(work(self.on(&event_loop)))
+    }
+
+    fn on(&self, event_loop: &EventLoop) -> client::Asker {
+        client::Asker { longest: self.longest, ..client::Asker::new(event_loop.port()) }
+    }
+
     fn ask(
         &self,
         address: &str,
@@ -49,7 +55,7 @@ impl Asker {
         timeout: Duration,
         frame: Result<Vec<u8>, frame::Error>,
     ) -> Result<ReplyBody<(), ()>, Failure> {
-        exchange(None, address, group, Steps::once(timeout, self.longest)?, frame, self.identity())
+        self.wait(async |it| it.ask(address, group, timeout, frame).await)
     }
 
     /// The identity.
@@ -116,7 +122,7 @@ impl Asker {
     /// Whether something accepts connections at this address, whatever it answers.
     #[must_use]
     pub fn accepts(&self, address: &str, timeout: Duration) -> bool {
-        Steps::once(timeout, self.longest).is_ok_and(|steps| tcp(address, steps).is_ok())
+        self.wait(async |it| it.accepts(address, timeout).await)
     }
 
     /// Asks one node which group it belongs to, and about its run. `None` if it does not answer in time, or its
@@ -128,7 +134,7 @@ impl Asker {
         group: GroupId,
         timeout: Duration,
     ) -> Option<Description> {
-        inquire(address, group, Steps::once(timeout, self.longest).ok()?, self.identity())
+        self.wait(async |it| it.inquire(address, group, it.steps(timeout).ok()?).await)
     }
 
     /// Asks for the list of members, as the first node that answers knows it.
@@ -185,13 +191,16 @@ impl Asker {
         timeout: Duration,
         to: &mut dyn std::io::Write,
     ) -> Result<u64, Failure> {
-        super::export((address, group), timeout, self.identity(), to).map_err(|it| {
-            match it.is_lasting {
-                true => Failure::Refused(format!("{address} {}", it.text)),
-                false => Failure::NoAnswer {
-                    within: timeout,
-                    nodes: vec![(address.to_owned(), it.text)],
-                },
+        let event_loop = EventLoop::own(self.identity.clone());
+        let asker = self.on(&event_loop);
+        let steps = Steps::all_in(asker.now(), timeout);
+        let copied = event_loop.wait(asker.connect(address, group, steps)).and_then(|connection| {
+            copy_export(group, |it| event_loop.wait(connection.ask(Ok(it.to_vec()), timeout)), to)
+        });
+        copied.map_err(|it| match it.is_lasting {
+            true => Failure::Refused(format!("{address} {}", it.text)),
+            false => {
+                Failure::NoAnswer { within: timeout, nodes: vec![(address.to_owned(), it.text)] }
             }
         })
     }
@@ -222,36 +231,7 @@ impl Asker {
         begin: fn() -> Download,
         check: &dyn Fn(&Backup) -> Result<(), String>,
     ) -> Result<Backup, Failure> {
-        let until = Instant::now().checked_add(timeout);
-        let until = until.ok_or_else(|| Failure::Refused("the timeout is too long".to_owned()))?;
-        let first = timeout / u32::try_from(nodes.len().max(1)).unwrap_or(u32::MAX);
-        loop {
-            let (mut asked, mut is_useless) = (Vec::new(), true);
-            for address in nodes {
-                match download(begin(), address, group, first, until, self.identity())
-                    .map(|it| (check(&it), it))
-                {
-                    Ok((Ok(()), backup)) => return Ok(backup),
-                    Ok((Err(why), _)) => {
-                        is_useless = false;
-                        asked.push((address.clone(), why));
-                    }
-                    Err(trouble) => {
-                        is_useless &= trouble.is_lasting;
-                        asked.push((address.clone(), trouble.text));
-                    }
-                }
-            }
-            if is_useless {
-                let said = asked.iter().map(|(address, why)| format!("{address} {why}"));
-                return Err(Failure::Refused(said.collect::<Vec<_>>().join("; ")));
-            }
-            // A round with less time could only say that it has timed out.
-            if Instant::now() + 2 * PAUSE >= until {
-                return Err(Failure::NoAnswer { within: timeout, nodes: asked });
-            }
-            thread::sleep(PAUSE);
-        }
+        self.wait(async |it| it.fetch(nodes, group, timeout, begin, check).await)
     }
 
     /// Tells the group to remove a node, and waits until the node has left.
@@ -289,23 +269,7 @@ impl Asker {
     /// # Errors
     /// [`Failure::Refused`] if the group exists. [`Failure::NoAnswer`] if a founder is silent; a later call completes this one.
     pub fn found(&self, config: &ServerConfig, timeout: Duration) -> Result<(), Failure> {
-        let mut act = Founding::new(config, timeout)?;
-        let group = act.group();
-        let began = Instant::now();
-        loop {
-            match act.next(began.elapsed()) {
-                founding::Next::Ask { address, number, within } => {
-                    act.hear(self.ask(
-                        &address,
-                        group,
-                        within,
-                        diagnostics::request_under(number, group),
-                    ));
-                }
-                founding::Next::Wait(pause) => thread::sleep(pause),
-                founding::Next::Done(outcome) => return outcome,
-            }
-        }
+        self.wait(async |it| it.found(config, timeout).await)
     }
 
     /// Joins a group: gets a slot for a node that has none yet. Then the node can be started.
@@ -327,36 +291,7 @@ impl Asker {
         request: AdminRequest,
         group: GroupId,
     ) -> Result<ReplyBody<(), ()>, Failure> {
-        self.run_in(request, group, None)
-    }
-
-    /// If the group is known, this asks only its nodes.
-    pub(super) fn run_in(
-        &self,
-        mut request: AdminRequest,
-        group: GroupId,
-        known: Option<&KnownGroup>,
-    ) -> Result<ReplyBody<(), ()>, Failure> {
-        let began = Instant::now();
-        loop {
-            match request.next(began.elapsed()) {
-                Next::Ask { address, ask, within } => {
-                    let (is_change, all) =
-                        (request.is_change(), request.timeout().max(self.longest));
-                    let steps = || Steps::within(within, all.saturating_sub(began.elapsed()));
-                    let node = is_change
-                        .then(|| inquire(&address, group, steps(), self.identity()))
-                        .flatten();
-                    let checked = node.map_or(Ok(()), |node| request.check(&node));
-                    let frame = request.frame(group, ask);
-                    let ask =
-                        |()| exchange(known, &address, group, steps(), frame, self.identity());
-                    request.hear(checked.and_then(ask));
-                }
-                Next::Wait(pause) => thread::sleep(pause),
-                Next::Done(outcome) => return outcome,
-            }
-        }
+        self.wait(async |it| it.run(request, group).await)
     }
 }
 
@@ -450,9 +385,7 @@ pub fn join(joining: Joining, nodes: &[String], timeout: Duration) -> Result<Slo
 
 /// For `__private`.
 pub(crate) mod raw {
-    use super::{
-        Asker, Backup, Download, Duration, Failure, GroupId, Instant, ReplyBody, download,
-    };
+    use super::{Asker, Backup, Download, Duration, Failure, GroupId, ReplyBody, Steps};
 
     /// Fetches the signed log of a hybrid replica. Nothing in it is checked.
     #[must_use]
@@ -462,8 +395,10 @@ pub(crate) mod raw {
         group: GroupId,
         within: Duration,
     ) -> Option<Backup> {
-        let until = Instant::now().checked_add(within)?;
-        download(Download::signed_log(), address, group, within, until, asker.identity()).ok()
+        asker.wait(async |it| {
+            let steps = Steps::all_in(it.now(), within);
+            it.download(Download::signed_log(), address, group, steps).await.ok()
+        })
     }
 
     /// Sends the frame of a request to one node.

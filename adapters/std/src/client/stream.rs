@@ -24,7 +24,7 @@ struct Tls {
 
 impl Stream {
     /// A connection without TLS.
-    pub(crate) fn plain(tcp: TcpStream) -> Self {
+    fn plain(tcp: TcpStream) -> Self {
         Self { tcp: Arc::new(tcp), tls: None }
     }
 
@@ -43,55 +43,13 @@ impl Stream {
         Self::shake(Arc::new(tcp), session.into()).map_err(explain_handshake)
     }
 
-    pub(super) fn shake(tcp: Arc<TcpStream>, mut session: rustls::Connection) -> io::Result<Self> {
+    fn shake(tcp: Arc<TcpStream>, mut session: rustls::Connection) -> io::Result<Self> {
         session.complete_io(&mut &*tcp)?;
         if session.is_handshaking() {
             return Err(ErrorKind::TimedOut.into());
         }
         let tls = Tls { session: Mutex::new(session), writing: Mutex::new(()) };
         Ok(Self { tcp, tls: Some(tls) })
-    }
-
-    /// The socket, for its settings, and to close it.
-    pub(crate) fn tcp(&self) -> &TcpStream {
-        &self.tcp
-    }
-
-    /// Writes as much as the socket takes without waiting. `Err` has the number of bytes that were taken: the caller must then
-    /// write the others and flush, which also reports a broken connection.
-    pub(crate) fn write_now(&self, bytes: &[u8]) -> Result<(), usize> {
-        let mut tcp = NoWait(&self.tcp);
-        let (taken, is_flushed) = match &self.tls {
-            None => (tcp.write(bytes).unwrap_or(0), true),
-            Some(tls) => {
-                let _turn = tls.writing.try_lock().map_err(|_| 0_usize)?;
-                let mut session = tls.session();
-                let taken = session.writer().write(bytes).unwrap_or(0);
-                while session.wants_write() && session.write_tls(&mut tcp).is_ok_and(|it| it > 0) {}
-                (taken, !session.wants_write())
-            }
-        };
-        if taken == bytes.len() && is_flushed { Ok(()) } else { Err(taken) }
-    }
-}
-
-/// Writes to a blocking socket without waiting. Only Linux is trusted to do that; elsewhere nothing is written.
-struct NoWait<'a>(&'a TcpStream);
-
-impl Write for NoWait<'_> {
-    #[cfg(target_os = "linux")]
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        use rustix::net::{SendFlags, send};
-        Ok(send(self.0, bytes, SendFlags::DONTWAIT | SendFlags::NOSIGNAL)?)
-    }
-
-    #[cfg(not(target_os = "linux"))]
-    fn write(&mut self, _: &[u8]) -> io::Result<usize> {
-        Err(ErrorKind::WouldBlock.into())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.0.flush()
     }
 }
 

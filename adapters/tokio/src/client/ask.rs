@@ -1,24 +1,16 @@
 //! Administrative requests to a group: the status of a node, the list of members, joining and leaving.
 
 use crate::client::blocking::JOBS;
-use crate::client::stream::{Connection, connect, greet};
+use crate::client::event_loop::port;
 use quorate::id::GroupId;
-use quorate_host::__private::AdminRequestExt as _;
-use quorate_host::__private::founding::{self, Founding};
-use quorate_host::client::admin::{self, AdminRequest, Next};
+use quorate_host::__private::client;
+use quorate_host::client::admin::{self, AdminRequest};
 use quorate_host::client::join::{Joining, NotJoined};
-use quorate_host::client::session::{
-    Failure, Heard, KnownGroup, Trouble, answer_to, request, status_in,
-};
+use quorate_host::client::session::{Failure, KnownGroup, request, status_in};
 use quorate_host::config::{Config, ServerConfig};
-use quorate_host::tls::{Identity, any_node};
-use quorate_host::wire::inbox::Inbox;
-use quorate_host::wire::introduction::{Answer, Description, FirstFrame};
+use quorate_host::tls::Identity;
 use quorate_host::wire::protocol::{Ask, Member, ReplyBody, Status};
-use quorate_host::wire::{diagnostics, frame};
-use quorate_std::__private::Steps;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout_at};
 
 /// Asks the nodes of a group about themselves.
 #[derive(Clone, Debug, Default)]
@@ -60,7 +52,7 @@ impl Asker {
         group: GroupId,
         within: Duration,
     ) -> Result<Status, Failure> {
-        status_in(self.ask_node(address, group, within, Ask::Status).await?)
+        status_in(self.start().ask(address, group, within, request(group, Ask::Status)).await?)
     }
 
     /// The members, as the first of these nodes that answers knows them.
@@ -82,27 +74,7 @@ impl Asker {
     /// # Errors
     /// [`Failure::Refused`] if the group exists. [`Failure::NoAnswer`] if a founder is silent; a later call completes this one.
     pub async fn found(&self, config: &ServerConfig, within: Duration) -> Result<(), Failure> {
-        let mut act = Founding::new(config, within)?;
-        let group = act.group();
-        let began = Instant::now();
-        loop {
-            match act.next(began.elapsed()) {
-                founding::Next::Ask { address, number, within } => {
-                    let steps = Steps::once(within, self.longest)?;
-                    act.hear(
-                        self.exchange(
-                            &address,
-                            group,
-                            steps,
-                            diagnostics::request_under(number, group),
-                        )
-                        .await,
-                    );
-                }
-                founding::Next::Wait(pause) => sleep(pause).await,
-                founding::Next::Done(outcome) => return outcome,
-            }
-        }
+        self.start().found(config, within).await
     }
 
     /// Joins a group, unless the node has a slot there already.
@@ -123,52 +95,10 @@ impl Asker {
     /// Sends an administrative request to one node after the other until it has an answer.
     pub(crate) async fn run(
         &self,
-        mut request: AdminRequest,
+        request: AdminRequest,
         group: GroupId,
     ) -> Result<ReplyBody<(), ()>, Failure> {
-        let began = Instant::now();
-        loop {
-            match request.next(began.elapsed()) {
-                Next::Ask { address, ask, within } => {
-                    let all = request.timeout().max(self.longest);
-                    let steps = || Steps::within(within, all.saturating_sub(began.elapsed()));
-                    let node = if request.is_change() {
-                        self.inquire(&address, group, steps()).await
-                    } else {
-                        None
-                    };
-                    let answer = match node.map_or(Ok(()), |node| request.check(&node)) {
-                        Ok(()) => {
-                            self.exchange(&address, group, steps(), request.frame(group, ask)).await
-                        }
-                        Err(failure) => Err(failure),
-                    };
-                    request.hear(answer);
-                }
-                Next::Wait(pause) => sleep(pause).await,
-                Next::Done(outcome) => return outcome,
-            }
-        }
-    }
-
-    /// Asks a node who it is. `None` if it does not answer, or its program does not know the question.
-    async fn inquire(&self, address: &str, group: GroupId, steps: Steps) -> Option<Description> {
-        let (tls, mut inbox) = ((self.identity.as_ref(), any_node(group)), Inbox::default());
-        let mut stream = connect(address, steps, tls, |_| {}).await.ok()?;
-        let greeted = greet(&mut stream, &mut inbox, group, &FirstFrame::Inquiry);
-        let answer: Answer = timeout_at(steps.until().into(), greeted).await.ok()?.ok()?;
-        Some(answer.by)
-    }
-
-    /// Sends one node a request that does not depend on the state machine, such as a status request.
-    async fn ask_node(
-        &self,
-        address: &str,
-        group: GroupId,
-        within: Duration,
-        ask: Ask<(), ()>,
-    ) -> Result<ReplyBody<(), ()>, Failure> {
-        self.exchange(address, group, Steps::once(within, self.longest)?, request(group, ask)).await
+        self.start().run(request, group).await
     }
 
     /// Asks one node under one of the numbers in `quorate_host::wire::diagnostics`. `None` if it has no answer.
@@ -179,34 +109,13 @@ impl Asker {
         within: Duration,
         number: u64,
     ) -> Option<String> {
-        let request = diagnostics::request_under(number, group);
-        let steps = Steps::once(within, self.longest).ok()?;
-        diagnostics::named_in(self.exchange(address, group, steps, request).await.ok()?)
+        self.start().answer(address, group, within, number).await.ok()?
     }
 
-    /// Sends one node the frame of a request.
-    async fn exchange(
-        &self,
-        address: &str,
-        group: GroupId,
-        steps: Steps,
-        request: Result<Vec<u8>, frame::Error>,
-    ) -> Result<ReplyBody<(), ()>, Failure> {
-        let heard = async {
-            let (mut connection, _) =
-                Connection::open(address, group, steps, self.identity.as_ref())
-                    .await
-                    .map_err(Heard::NotReached)?;
-            if let Some(known) = &self.known {
-                let answer = connection.identify::<(), ()>(steps.until().into()).await;
-                answer.and_then(|it| known.admit(address, &it)).map_err(Heard::NotReached)?;
-            }
-            let lost = |error| Heard::Lost(Trouble::lost(&error));
-            let until = steps.until().into();
-            connection.write(&request.map_err(lost)?, until).await.map_err(lost)?;
-            connection.reply(until).await.map_err(lost)?.map(Heard::Reply).ok_or(Heard::Nothing)
-        };
-        answer_to(heard.await.unwrap_or_else(|heard| heard), address, steps.each)
+    /// Each call has a machine of its own.
+    fn start(&self) -> client::Asker {
+        let port = port(self.identity.clone());
+        client::Asker { port, known: self.known.clone(), longest: self.longest }
     }
 }
 

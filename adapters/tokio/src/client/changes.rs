@@ -1,16 +1,10 @@
 //! The changes of a group's leader, members and mode.
 
 use crate::client::group::Group;
-use crate::client::stream::Connection;
-use quorate_host::__private::{Answers, Tracker};
+use quorate_host::__private::client;
 use quorate_host::client::changes::Change;
-use quorate_host::client::session::{Failure, Heard, Trouble};
+use quorate_host::client::session::Failure;
 use quorate_host::service::application::Application;
-use quorate_host::tls::Identity;
-use quorate_host::wire::protocol::{Reply, ReplyBody};
-use quorate_std::__private::Steps;
-use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
 /// The changes that one node notices. The first ones say how things stand: the members, the leader, the mode and the term.
 ///
@@ -28,19 +22,14 @@ use tokio::time::{Instant, sleep};
 /// # }
 /// ```
 #[derive(Debug)]
-pub struct Changes {
-    tracker: Result<Tracker, Failure>,
-    identity: Option<Identity>,
-    connection: Option<Connection>,
-}
+pub struct Changes(Result<client::Changes, Failure>);
 
 impl<A: Application> Group<A> {
     /// The changes of the leader, the members and the mode, as this handle's node notices them. A handle without a node asks one member
     /// for as long as that answers. A node with many groups tells no mode.
     #[must_use]
     pub fn changes(&self) -> Changes {
-        let identity = self.router.contact().identity.clone();
-        Changes { tracker: Tracker::new(&self.router), identity, connection: None }
+        Changes(client::Changes::new(self.normal.port().clone(), &self.router))
     }
 }
 
@@ -51,50 +40,10 @@ impl Changes {
     /// [`Failure`] if no node has answered for the timeout of the handle, as after the end of its node. You may call this again. A group
     /// with PBFT alone refuses.
     pub async fn next(&mut self) -> Result<Change, Failure> {
-        self.wait(Tracker::PAUSE, Tracker::take).await
+        self.asking()?.next().await
     }
 
-    /// Asks the node after each pause, until there is something to take.
-    pub(super) async fn wait<T>(
-        &mut self,
-        pause: Duration,
-        take: fn(&mut Tracker) -> Option<T>,
-    ) -> Result<T, Failure> {
-        let (tracker, began) = (self.tracker.as_mut().map_err(|it| it.clone())?, Instant::now());
-        tracker.begin();
-        loop {
-            if let Some(change) = take(tracker) {
-                return Ok(change);
-            }
-            sleep(pause).await;
-            let heard = ask(tracker, &mut self.connection, self.identity.as_ref()).await;
-            tracker.hear(heard, began.elapsed())?;
-        }
+    pub(super) fn asking(&mut self) -> Result<&mut client::Changes, Failure> {
+        self.0.as_mut().map_err(|it| it.clone())
     }
-}
-
-async fn ask(
-    tracker: &Tracker,
-    kept: &mut Option<Connection>,
-    identity: Option<&Identity>,
-) -> Answers {
-    let (address, group, within) = tracker.node();
-    let (steps, lost) =
-        (Steps::within(within, tracker.timeout()), |error| Heard::Lost(Trouble::lost(&error)));
-    // The connection is put back only after all answers, so no late answer is taken for another.
-    let mut connection = match kept.take() {
-        Some(it) => it,
-        None => {
-            Connection::open(address, group, steps, identity).await.map_err(Heard::NotReached)?.0
-        }
-    };
-    let mut answers = [const { ReplyBody::Unknown }; 3];
-    for (question, answer) in tracker.questions().map_err(lost)?.iter().zip(&mut answers) {
-        let until = steps.until().into();
-        connection.write(question, until).await.map_err(lost)?;
-        let reply: Option<Reply<(), ()>> = connection.reply(until).await.map_err(lost)?;
-        *answer = reply.ok_or(Heard::Nothing)?.body;
-    }
-    *kept = Tracker::stays(&answers).then_some(connection);
-    Ok(answers)
 }

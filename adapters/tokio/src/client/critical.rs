@@ -1,15 +1,14 @@
 //! The handle with which a service sends critical commands to its group.
 
-use crate::client::council::sender::Sender;
-use crate::client::follower::Follower;
-use crate::task::boxed;
-use quorate::client::broadcast::{self, Kind};
+use crate::client::event_loop::port_on_this_runtime;
 use quorate::codec::Codec;
 use quorate::id::ClientId;
 use quorate::lease::holder;
-use quorate_host::__private::{Batch, COMMANDS, Value, time_left};
-use quorate_host::client::group::{SignedRequest, crowded, unanswered, unlisted};
-use quorate_host::client::session::{Failure, KnownGroup};
+use quorate_host::__private::Value;
+use quorate_host::__private::client::{Signers, Timeout, Unsigned};
+use quorate_host::client::group::{SignedRequest, unlisted};
+use quorate_host::client::members::KnownMembers;
+use quorate_host::client::session::Failure;
 use quorate_host::client::signed::Caller;
 use quorate_host::config::hybrid::Config;
 use quorate_host::group::council::Permit;
@@ -21,16 +20,13 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::runtime;
-use tokio::sync::{mpsc, oneshot};
-use tokio::time::Instant;
 
 /// For the lease table, or another [`Service`]. An application has [`Group::signed_by`](crate::Group::signed_by) instead.
 ///
 /// It sends critical commands to a group, signed with the key of a client. The commands that wait for one request share the
 /// next one, up to 64 of them. Clones share the connections, and follow the changes of the members.
 ///
-/// A separate task completes each command, so the caller may drop the future at any time. If the command was still
+/// The handle's own task completes each command, so the caller may drop the future at any time. If the command was still
 /// waiting for others, it has no effect. If not, it takes effect at most once.
 ///
 /// ```no_run
@@ -64,29 +60,14 @@ use tokio::time::Instant;
 pub struct CriticalHandle<S: Service> {
     client: ClientId,
     within: Duration,
-    commands: mpsc::Sender<Command>,
+    signers: Arc<Signers>,
     pub(crate) holder: holder::Config,
     service: PhantomData<fn() -> S>,
 }
 
-/// What `f + 1` members have answered.
-type Signed = broadcast::Answer<Vec<u8>>;
-
-/// A command or a read that waits for its turn.
-struct Command {
-    kind: Kind,
-    /// The bytes that the client signs.
-    asked: Vec<u8>,
-    within: Duration,
-    /// When it began to wait, if its caller counts that time.
-    since: Option<Instant>,
-    outcome: oneshot::Sender<Result<Signed, Failure>>,
-}
-
 impl<S: Service> Clone for CriticalHandle<S> {
     fn clone(&self) -> Self {
-        let (commands, service) = (self.commands.clone(), self.service);
-        Self { client: self.client, within: self.within, commands, holder: self.holder, service }
+        Self { signers: Arc::clone(&self.signers), ..*self }
     }
 }
 
@@ -120,29 +101,13 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
         Permit::check_commands(identity, config.council.group, client).map_err(Failure::Refused)?;
         let caller = Caller::start(&config.council, Arc::new(keys), client, within.into());
         let caller = caller.map_err(|it| Failure::Refused(it.to_string()))?;
-        Self::start(config, identity, caller.of_changing_members(), within, KnownGroup::default())
-    }
-
-    pub(super) fn start(
-        config: &Config,
-        identity: Option<&Identity>,
-        caller: Caller,
-        within: Duration,
-        shared: KnownGroup,
-    ) -> Result<Self, Failure> {
-        runtime::Handle::try_current().map_err(|it| Failure::Refused(it.to_string()))?;
-        let client = caller.client();
-        let sender = Sender::start(&config.council, identity, caller, &[], within);
-        let (commands, waiting) = mpsc::channel(COMMANDS);
-        tokio::spawn(boxed(run::<S>(
-            sender,
-            Follower::new(config, identity).sharing(shared),
-            waiting,
-        )));
+        let port = port_on_this_runtime(identity)?;
+        let known = KnownMembers::new(config.clone());
+        let signers = Arc::new(Signers::of_hybrid::<S>(&port, known, caller.of_changing_members()));
         Ok(Self {
             client,
             within,
-            commands,
+            signers,
             holder: holder::Config::default(),
             service: PhantomData,
         })
@@ -181,63 +146,10 @@ impl<S: Service<Command: Codec>> CriticalHandle<S> {
     }
 
     async fn ask<T>(&self, request: SignedRequest<T>) -> Result<T, Failure> {
-        (request.read)(self.send(request.kind, request.asked, self.within, None).await?)
-    }
-
-    /// Sends a request, which ends `within` this time after its turn has come.
-    pub(super) async fn send(
-        &self,
-        kind: Kind,
-        asked: Vec<u8>,
-        within: Duration,
-        since: Option<Instant>,
-    ) -> Result<Signed, Failure> {
-        let (outcome, ended) = oneshot::channel();
-        // If the runtime shuts down, it drops the task, and the outcome is unknown.
-        let unknown = Failure::Unknown { within };
-        if self.commands.send(Command { kind, asked, within, since, outcome }).await.is_err() {
-            return Err(unknown);
-        }
-        ended.await.unwrap_or(Err(unknown))
-    }
-}
-
-/// Sends one batch after the other until all handles are dropped.
-async fn run<S: Service<Command: Codec>>(
-    mut sender: Sender,
-    mut follower: Follower,
-    mut waiting: mpsc::Receiver<Command>,
-) {
-    let mut next = waiting.recv().await;
-    while let Some(Command { kind, asked, within, since, outcome }) = next.take() {
-        if since.is_some_and(|it| time_left(within, it.elapsed()).is_none()) {
-            let _ =
-                outcome.send(Err(crowded(&["the group".to_owned()], within, waiting.len() + 1)));
-        } else if !outcome.is_closed() {
-            let (mut batch, mut outcomes) = (Batch::of(kind, asked), vec![outcome]);
-            // A caller may have dropped its future meanwhile.
-            for it in
-                std::iter::from_fn(|| waiting.try_recv().ok()).filter(|it| !it.outcome.is_closed())
-            {
-                // A caller that counts the time itself may share a request with a longer timeout.
-                let is_in_time = it.within == within || (it.since.is_some() && it.within < within);
-                if !(is_in_time && batch.add(&mut sender.callers[0], &it.asked)) {
-                    next = Some(it);
-                    break;
-                }
-                outcomes.push(it.outcome);
-            }
-            let ((kind, asked), count) = (batch.request(), outcomes.len());
-            sender.within(0, within);
-            let ended = follower.ask::<S>(&mut sender, kind, &asked).await.map_err(unanswered);
-            for (nth, it) in outcomes.into_iter().enumerate() {
-                let _ = it.send(Batch::outcome(&ended, (nth, count), within));
-            }
-            // The callers run first, so that their next commands share a request too.
-            tokio::task::yield_now().await;
-        }
-        if next.is_none() {
-            next = waiting.recv().await;
-        }
+        let SignedRequest { kind, asked, read } = request;
+        let request =
+            Unsigned { kind, asked, timeout: Timeout::FromTurn(self.within), waits: true };
+        let ended = self.signers.ask::<Rules<S>>(request).await;
+        read(ended.map_err(|it| it.failure(&[], self.within))?)
     }
 }

@@ -1,23 +1,20 @@
-//! The handle of an [`Application`]: a [`Router`] decides, and this module waits and moves bytes.
+//! The handle of an [`Application`]: a [`Router`] and a client machine decide, and this module waits.
 
-use crate::client::cluster::Courier;
-use crate::client::council;
-use crate::client::critical::CriticalHandle;
+use crate::client::event_loop::port_on_this_runtime;
 use crate::client::handle::Handle;
 use quorate::id::GroupId;
-use quorate_host::client::group::{
-    CommandWay, ReadWay, Router, SIGNED_WITHIN, SignedRequest, WITHIN, crowded, of_call, response,
-    unanswered,
-};
+use quorate_host::__private::client::Signed;
+use quorate_host::client::group::{CommandWay, ReadWay, Router, SignedRequest, WITHIN, response};
 use quorate_host::client::guarantee::{Guarantee, Read};
+use quorate_host::client::links::SHARERS;
 use quorate_host::client::session::Failure;
 use quorate_host::config::GroupSetup;
 use quorate_host::service::application::{Application, Hosted};
 use quorate_host::signing::Keys;
 use quorate_host::tls::Identity;
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::timeout;
 
 /// Sends the commands and queries of an [`Application`] to its group. Clones share the connections.
 ///
@@ -35,14 +32,7 @@ use tokio::time::timeout;
 pub struct Group<A: Application> {
     pub(super) router: Router,
     pub(super) normal: Handle<Hosted<A>>,
-    signed: Option<Signed<A>>,
-}
-
-#[derive(Clone)]
-enum Signed<A: Application> {
-    Hybrid(CriticalHandle<Hosted<A>>),
-    Council(council::Client<Hosted<A>>),
-    Cluster(Courier),
+    signed: Option<Arc<Signed<A>>>,
 }
 
 impl<A: Application> Clone for Group<A> {
@@ -103,25 +93,13 @@ impl<A: Application> Group<A> {
     /// # Errors
     /// [`Failure::Refused`] if no client of the group has this key, or if the group tolerates only crashes.
     pub fn signed_by(&self, keys: Keys) -> Result<Self, Failure> {
-        let (router, is_client) = self.router.signed_by(keys.clone())?;
-        let identity = router.contact().identity.as_ref();
-        let signed = match (router.cluster_client::<A>()?, &router.contact().hybrid) {
-            _ if !is_client => self.signed.clone(),
-            (Some(it), _) => Some(Signed::Cluster(Courier::start(it, identity.cloned())?)),
-            (_, Some(it)) => Some(Signed::Hybrid(CriticalHandle::start(
-                it,
-                identity,
-                router.caller(0)?,
-                SIGNED_WITHIN,
-                router.contact().known.clone(),
-            )?)),
-            _ => Some(Signed::Council(council::Client::multiplexed(
-                router.council()?,
-                identity,
-                keys,
-                SIGNED_WITHIN,
-            )?)),
-        };
+        let (router, is_client) = self.router.signed_by(keys)?;
+        let mut signed = self.signed.clone();
+        if is_client {
+            // It has a machine of its own, so that signatures delay no other request.
+            let port = port_on_this_runtime(router.contact().identity.as_ref())?;
+            signed = Some(Arc::new(Signed::start(&port, &router, usize::MAX, SHARERS)?));
+        }
         Ok(Self { router, signed, normal: self.normal.clone() })
     }
 
@@ -166,21 +144,7 @@ impl<A: Application> Group<A> {
     }
 
     async fn sign<T>(&self, request: SignedRequest<T>) -> Result<T, Failure> {
-        let (SignedRequest { kind, asked, read }, within) = (request, self.router.signed_timeout());
-        let ended = match self.signed.as_ref().ok_or_else(|| self.router.unsigned())? {
-            Signed::Hybrid(it) => {
-                // A timeout of the caller includes the wait behind other requests.
-                let longest = self.router.own_timeout().unwrap_or(Duration::MAX);
-                let since = self.router.own_timeout().map(|_| tokio::time::Instant::now());
-                let ended = timeout(longest, it.send(kind, asked, within, since)).await;
-                ended.unwrap_or(Err(Failure::Unknown { within }))
-            }
-            Signed::Cluster(it) => it.ask(self.router.contact().group, kind, asked, within).await,
-            Signed::Council(it) => match it.send_in_turn(kind, asked, within).await {
-                Some(ended) => ended.map_err(unanswered),
-                None => Err(crowded(&self.router.contact().nodes, within, it.limit())),
-            },
-        };
-        read(ended.map_err(|it| of_call(it, within))?)
+        let signed = self.signed.as_ref().ok_or_else(|| self.router.unsigned())?;
+        signed.ask(&self.router, self.router.contact().group, request).await
     }
 }

@@ -1,28 +1,23 @@
 //! The handle with which a service sends requests to its group.
 
 use crate::client::ask::Asker;
-use crate::client::session::{Accepts, Session};
-use crate::client::shared::Connections;
+use crate::client::event_loop::port;
 use quorate::id::{GroupId, NodeId};
 use quorate::lease::holder;
 use quorate::time::Span;
-use quorate_host::__private::{AskingExt as _, COMMANDS, CommandWindow, Sharing, time_left};
+use quorate_host::__private::client::{Accepts, Port, Sessions, Setup, join_all};
 use quorate_host::client::admin::{self, left_in, members_in};
 use quorate_host::client::degraded::Aged;
-use quorate_host::client::group::{self, crowded};
+use quorate_host::client::group;
 use quorate_host::client::join::NotJoined;
 use quorate_host::client::session::{Failure, KnownGroup, SaidOf, Work, WorkOf};
 use quorate_host::config::Config;
 use quorate_host::service::Service;
 use quorate_host::tls::Identity;
 use quorate_host::wire::protocol::{Member, Status};
-use std::cmp::Ordering;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout};
 
 /// How many reads a handle and its clones can have in progress at the same time. Further ones wait.
 ///
@@ -38,7 +33,7 @@ pub const SESSIONS: usize = group::SESSIONS;
 /// It sends requests to a group, and finds its leader. Clones share sessions and connections, and stay with
 /// the group that the first of them began with.
 ///
-/// A request takes a session from a pool. A separate task completes the request and returns the session. So
+/// A request takes a session from a pool. The handle's own task completes the request and returns the session. So
 /// the caller may drop the future at any time. If the request was still waiting for a session, it has no
 /// effect. If not, it takes effect at most once. The session stays usable in both cases.
 ///
@@ -63,28 +58,11 @@ pub const SESSIONS: usize = group::SESSIONS;
 /// # }
 /// ```
 pub struct Handle<S: Service> {
-    pool: Arc<Pool<S>>,
+    pool: Arc<Sessions<S>>,
     /// What leases that are held through this handle assume about the clock of this computer.
     pub(crate) holder: holder::Config,
     /// The timeout of its calls, if that is not the pool's.
     within: Option<Duration>,
-}
-
-struct Pool<S: Service> {
-    nodes: Vec<String>,
-    group: GroupId,
-    within: Duration,
-    identity: Option<Identity>,
-    known: KnownGroup,
-    /// Those of the handles beside this one, and whether this one uses them for more than commands.
-    connections: (Connections, bool),
-    /// The places of commands that need a quorum, of such reads, of changes that need none, and of such reads.
-    turns: [Arc<Semaphore>; 4],
-    /// How many places the first have.
-    commands: Mutex<CommandWindow>,
-    /// The sessions that are not in use, for each kind of [`Sharing`]. The one used last is used next, so that a handle with few requests
-    /// needs only one.
-    idle: [Mutex<Vec<Session<S>>>; 2],
 }
 
 impl<S: Service> Clone for Handle<S> {
@@ -95,7 +73,7 @@ impl<S: Service> Clone for Handle<S> {
 
 impl<S: Service> fmt::Debug for Handle<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Handle").field("nodes", &self.pool.nodes).finish_non_exhaustive()
+        f.debug_struct("Handle").field("nodes", &self.pool.setup().nodes).finish_non_exhaustive()
     }
 }
 
@@ -135,13 +113,8 @@ impl<S: Service> Handle<S> {
         identity: Option<Identity>,
         known: KnownGroup,
     ) -> Result<Self, Failure> {
-        let pool = Pool::new(
-            nodes.to_vec(),
-            group,
-            within,
-            (identity, known),
-            (Connections::default(), false),
-        )?;
+        let setup = Setup { known, ..Setup::new(nodes, group, within) };
+        let pool = Arc::new(Sessions::new(&port(identity), setup)?);
         Ok(Self { pool, holder: holder::Config::default(), within: None })
     }
 
@@ -167,14 +140,8 @@ impl<S: Service> Handle<S> {
         group: GroupId,
         known: KnownGroup,
     ) -> Result<Handle<T>, Failure> {
-        let Pool { nodes, within, identity, connections, .. } = &*self.pool;
-        let pool = Pool::new(
-            nodes.clone(),
-            group,
-            *within,
-            (identity.clone(), known),
-            (connections.0.clone(), true),
-        )?;
+        let setup = Setup { group, known, is_beside: true, ..self.pool.setup().clone() };
+        let pool = Arc::new(Sessions::new(self.port(), setup)?);
         Ok(Handle { pool, holder: self.holder, within: self.within })
     }
 
@@ -186,23 +153,27 @@ impl<S: Service> Handle<S> {
     }
 
     fn timeout(&self) -> Duration {
-        self.within.unwrap_or(self.pool.within)
+        self.within.unwrap_or(self.pool.setup().within)
     }
 
-    pub(super) fn asker(&self) -> Asker {
-        Asker::new(self.pool.identity.clone()).sharing(self.pool.known.clone())
+    pub(super) fn port(&self) -> &Port {
+        self.pool.port()
+    }
+
+    fn asker(&self) -> Asker {
+        Asker::new(self.port().identity().cloned()).sharing(self.known_group().clone())
     }
 
     /// What this handle knows of its group.
     #[must_use]
     #[doc(hidden)]
     pub fn known_group(&self) -> &KnownGroup {
-        &self.pool.known
+        &self.pool.setup().known
     }
 
     /// The nodes that were given, and then the other members.
     fn addresses(&self) -> Vec<String> {
-        self.pool.known.addresses_after(&self.pool.nodes)
+        self.pool.setup().known.addresses_after(&self.pool.setup().nodes)
     }
 
     /// Sends a command, which the group applies at most once, and returns the response.
@@ -223,12 +194,7 @@ impl<S: Service> Handle<S> {
         key: &[u8],
         command: S::Command,
     ) -> Result<S::Response, Failure> {
-        let (turn, left) = self.turn(&self.pool.turns[0], Sharing::All).await?;
-        // If the future is dropped, so is the session, and the pool makes another.
-        let mut session = self.pool.session(Sharing::All)?;
-        let outcome = session.ask_once(key, Work::Command(command), left).await;
-        self.pool.give_back(Sharing::All, session, turn);
-        outcome?.0.response()
+        self.ask(Work::Command(command), Accepts::Once(key.to_vec())).await?.0.response()
     }
 
     /// Sends a linearizable read: the answer contains everything that was acknowledged before the call.
@@ -273,18 +239,10 @@ impl<S: Service> Handle<S> {
 
     /// The status of each node that was given to [`new`](Handle::new), with its address, in that order.
     pub async fn status(&self) -> Vec<(String, Result<Status, Failure>)> {
-        let (group, within) = (self.pool.group, self.timeout());
-        let mut asked = JoinSet::new();
-        for (place, address) in self.pool.nodes.iter().cloned().enumerate() {
-            let asker = self.asker();
-            asked.spawn(async move {
-                let found = asker.status(&address, group, within).await;
-                (place, (address, found))
-            });
-        }
-        let mut rows = asked.join_all().await;
-        rows.sort_by_key(|(place, _)| *place);
-        rows.into_iter().map(|(_, row)| row).collect()
+        let Setup { nodes, group, .. } = self.pool.setup();
+        let asker = self.asker();
+        let found = join_all(nodes.iter().map(|it| asker.status(it, *group, self.timeout()))).await;
+        nodes.iter().cloned().zip(found).collect()
     }
 
     /// The list of members, as the first node that answers knows it.
@@ -293,7 +251,7 @@ impl<S: Service> Handle<S> {
     /// [`Failure`].
     pub async fn members(&self) -> Result<Vec<Member>, Failure> {
         let asked = admin::members(&self.addresses(), self.timeout());
-        members_in(self.asker().run(asked, self.pool.group).await?)
+        members_in(self.asker().run(asked, self.pool.setup().group).await?)
     }
 
     /// Makes a node a member of the group, unless it is one. A node that is no founder must join before it is
@@ -313,109 +271,10 @@ impl<S: Service> Handle<S> {
     /// [`Failure`]. [`Failure::Unknown`] if the group took the request, but the node has not left in time.
     pub async fn leave(&self, node: NodeId) -> Result<(), Failure> {
         let leaving = admin::leave(&self.addresses(), node, self.timeout());
-        left_in(&self.asker().run(leaving, self.pool.group).await?)
-    }
-
-    /// Waits for a place. Also returns what is left of the call's own timeout.
-    async fn turn(
-        &self,
-        among: &Arc<Semaphore>,
-        sharing: Sharing,
-    ) -> Result<(Option<OwnedSemaphorePermit>, Option<Duration>), Failure> {
-        let (place, began) = (Arc::clone(among).acquire_owned(), Instant::now());
-        let Some(within) = self.within.filter(|it| !it.is_zero()) else {
-            return Ok((place.await.ok(), self.within));
-        };
-        let place = timeout(within, place).await;
-        let waited = Duration::from_millis(Span::from(began.elapsed()).as_millis());
-        match (place, time_left(within, waited)) {
-            (Ok(place), Some(left)) => Ok((place.ok(), Some(left))),
-            _ if sharing == Sharing::All => {
-                Err(crowded(&self.pool.nodes, within, self.pool.commands().size()))
-            }
-            _ => Err(crowded(&self.pool.nodes, within, SESSIONS)),
-        }
+        left_in(&self.asker().run(leaving, self.pool.setup().group).await?)
     }
 
     async fn ask(&self, work: WorkOf<S>, accepts: Accepts) -> Result<Aged<SaidOf<S>>, Failure> {
-        let pool = Arc::clone(&self.pool);
-        let [commands, strict, changes, reads] = &self.pool.turns;
-        let (among, sharing) = match (&work, accepts) {
-            (Work::Command(_), Accepts::Anything) => (changes, Sharing::OtherGroups),
-            (Work::Query(_), Accepts::Anything) => (reads, Sharing::OtherGroups),
-            (Work::Command(_), _) => (commands, Sharing::All),
-            (Work::Query(_), _) => (strict, Sharing::OtherGroups),
-        };
-        let (turn, left) = self.turn(among, sharing).await?;
-        let asking = tokio::spawn(async move {
-            let mut session = pool.session(sharing)?;
-            let outcome = session.ask(work, left, accepts).await;
-            pool.give_back(sharing, session, turn);
-            outcome
-        });
-        // If the runtime shuts down, it drops the task, and the outcome is unknown.
-        asking.await.unwrap_or(Err(Failure::Unknown { within: self.timeout() }))
-    }
-}
-
-impl<S: Service> Pool<S> {
-    fn new(
-        nodes: Vec<String>,
-        group: GroupId,
-        within: Duration,
-        (identity, known): (Option<Identity>, KnownGroup),
-        connections: (Connections, bool),
-    ) -> Result<Arc<Self>, Failure> {
-        let turns = [COMMANDS, SESSIONS, SESSIONS, SESSIONS].map(|it| Arc::new(Semaphore::new(it)));
-        let it = Self {
-            nodes,
-            group,
-            within,
-            identity,
-            known,
-            connections,
-            turns,
-            commands: Mutex::default(),
-            idle: Default::default(),
-        };
-        it.give_back(Sharing::All, it.new_session(Sharing::All)?, None);
-        Ok(Arc::new(it))
-    }
-
-    fn idle(&self, sharing: Sharing) -> MutexGuard<'_, Vec<Session<S>>> {
-        self.idle[sharing as usize].lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn session(&self, sharing: Sharing) -> Result<Session<S>, Failure> {
-        let idle = self.idle(sharing).pop();
-        idle.map_or_else(|| self.new_session(sharing), Ok)
-    }
-
-    /// Frees a session and its place. Both end if the group has too few sessions for so many commands.
-    fn give_back(&self, sharing: Sharing, session: Session<S>, turn: Option<OwnedSemaphorePermit>) {
-        if sharing == Sharing::All {
-            match self.commands().count(session.asking.was_crowded_out()) {
-                Ordering::Less => return turn.into_iter().for_each(OwnedSemaphorePermit::forget),
-                Ordering::Greater => self.turns[0].add_permits(1),
-                Ordering::Equal => {}
-            }
-        }
-        self.idle(sharing).push(session);
-    }
-
-    fn commands(&self) -> MutexGuard<'_, CommandWindow> {
-        self.commands.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn new_session(&self, sharing: Sharing) -> Result<Session<S>, Failure> {
-        let shares = self.connections.1 || sharing == Sharing::All;
-        Session::new(
-            &self.nodes,
-            self.group,
-            self.within,
-            self.identity.clone(),
-            self.known.clone(),
-        )
-        .map(|it| it.sharing(shares.then(|| (self.connections.0.clone(), sharing))))
+        self.pool.ask(work, accepts, self.within).await
     }
 }

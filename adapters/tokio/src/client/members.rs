@@ -2,24 +2,20 @@
 
 use crate::client::ask::Asker;
 use crate::client::blocking::JOBS;
-use crate::client::council::sender::Sender;
-use crate::client::follower::Follower;
+use crate::client::event_loop::port;
 use crate::client::group::Group;
 use crate::node::Node;
-use quorate::client::broadcast::Kind;
 use quorate::id::NodeId;
-use quorate_host::__private::{ProcedureExt as _, RouterExt as _};
-use quorate_host::client::group::{Next, Procedure, Router, SIGNED_WITHIN};
+use quorate_host::__private::RouterExt as _;
+use quorate_host::__private::client::run_procedure;
+use quorate_host::client::group::{Procedure, Router};
 use quorate_host::client::members::NewMember;
 use quorate_host::client::session::Failure;
 use quorate_host::config::ServerConfig;
-use quorate_host::group::hybrid::Rules;
 use quorate_host::server::Builder;
 use quorate_host::service::application::{Application, Hosted};
 use quorate_host::start::StartError;
 use quorate_host::wire::protocol::Member;
-use tokio::select;
-use tokio::time::{Instant, sleep};
 
 impl<A: Application> Group<A> {
     /// The members. In a Raft group that is the word of the first node that answers. Where members may lie, they have signed the
@@ -72,36 +68,9 @@ impl<A: Application> Group<A> {
         self.run(self.router.transfer_leadership(to)?).await.map(drop)
     }
 
-    async fn run(&self, mut procedure: Procedure) -> Result<Vec<Member>, Failure> {
-        let (contact, began) = (self.router.contact(), Instant::now());
-        let identity = contact.identity.as_ref();
-        loop {
-            match procedure.next(began.elapsed()) {
-                Next::Ask { address, number, within } => {
-                    let (asker, asked) = (Asker::new(identity.cloned()), Instant::now());
-                    let asker = asker.patient(procedure.longest(began.elapsed()));
-                    let answer = asker.answer(&address, contact.group, within, number).await;
-                    procedure.hear_answer::<A>(answer, asked.elapsed());
-                }
-                Next::Request(it) => {
-                    procedure.hear_reply(self.normal.asker().run(*it, contact.group).await);
-                }
-                Next::Sign(it) => {
-                    let (config, caller, asked) = *it;
-                    let mut sender =
-                        Sender::start(&config.council, identity, caller, &[], SIGNED_WITHIN);
-                    let mut follower = Follower::new(&config, identity);
-                    select! {
-                        ended = sender.ask::<Rules<Hosted<A>>>(Kind::Command, &asked) => {
-                            ended.iter().for_each(|it| procedure.hear_signed(&it.answer));
-                        }
-                        () = follower.change::<Hosted<A>>() => {}
-                    }
-                }
-                Next::Wait(pause) => sleep(pause).await,
-                Next::Done(outcome) => return outcome,
-            }
-        }
+    async fn run(&self, procedure: Procedure) -> Result<Vec<Member>, Failure> {
+        let port = port(self.router.contact().identity.clone());
+        run_procedure::<A>(port, &self.router, procedure).await
     }
 }
 

@@ -5,7 +5,7 @@ use super::changes::Changes;
 use super::group::Group;
 use crate::node::Node;
 use quorate::id::GroupId;
-use quorate_host::__private::{Progress, RouterExt as _, Target, Tracker, member_status};
+use quorate_host::__private::{Progress, RouterExt as _, Target, member_status};
 use quorate_host::client::Metrics;
 use quorate_host::client::group::response;
 use quorate_host::client::session::Failure;
@@ -99,7 +99,7 @@ impl Applied {
                 tokio::time::sleep(Progress::PAUSE).await;
                 call(move || member_status(&monitor)).await?.summary().applied
             } else {
-                self.changes.wait(Progress::PAUSE, Tracker::take_applied).await?
+                self.changes.asking()?.applied().await?
             };
             if self.progress.rises_to(applied) {
                 return Ok(applied);

@@ -255,6 +255,13 @@ impl Router {
         Ok(if self.contact.hybrid.is_some() { caller.of_changing_members() } else { caller })
     }
 
+    /// The first so many of them.
+    pub(crate) fn first_callers(&self, most: usize) -> Result<Vec<Caller>, Failure> {
+        let first = self.caller(0)?;
+        let ids = self.client.iter().flat_map(|(_, ids)| ids.iter().take(most));
+        Ok(ids.map(|id| first.another(*id)).collect())
+    }
+
     fn client(&self, nth: usize) -> Result<(&Arc<Keys>, ClientId), Failure> {
         let client = self.client.as_ref().and_then(|(keys, ids)| Some((keys, *ids.get(nth)?)));
         client.ok_or_else(|| self.unsigned())

@@ -16,7 +16,6 @@ use quorate::id::{ClientId, GroupId, Members, Slot};
 use quorate::time::{Instant, Now, Span};
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::time::Duration;
 
 pub(super) struct Waiting {
     pub(super) ticket: Ticket,
@@ -212,14 +211,17 @@ impl Lane {
                         self.sends.extend(addressed(&self.members, to, generation, &request));
                     }
                     Call::Done(outcome) => {
-                        let outcome = match outcome {
-                            broadcast::Outcome::Done(answer) => Ok(answer),
-                            _ => Err(Failure::Unknown { within: Duration::ZERO }),
+                        let answer = match outcome {
+                            broadcast::Outcome::Done(answer) => Some(answer),
+                            _ => None,
                         };
                         let sent = self.current.take().unwrap_or_default().1;
                         for (nth, it) in sent.iter().enumerate() {
                             let own = |within: Span| {
-                                Batch::outcome(&outcome, (nth, sent.len()), within.into())
+                                let own = answer
+                                    .as_ref()
+                                    .and_then(|it| Batch::answer(it, nth, sent.len()));
+                                own.ok_or(Failure::Unknown { within: within.into() })
                             };
                             self.ended.extend(it.as_ref().map(|it| (it.ticket, own(it.within))));
                         }

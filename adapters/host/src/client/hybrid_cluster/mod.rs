@@ -4,8 +4,6 @@
 //! `f + 1` members of the directory have signed. A runtime keeps one connection to each [`Endpoint`], sends the frames of
 //! [`take_frames`](Client::take_frames), and passes on what arrives.
 
-#[doc(hidden)]
-pub mod desk;
 mod directory;
 mod lane;
 pub mod operator;

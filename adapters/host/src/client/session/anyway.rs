@@ -89,6 +89,11 @@ impl<S: Service> Asking<S> {
     /// Whether the host must close its connection for [`Next::Send`], and open a new one.
     #[must_use]
     pub fn needs_new_connection(&self) -> bool {
+        self.doubts_connection() || self.sought().is_some()
+    }
+
+    /// Rule 2.
+    pub(crate) fn doubts_connection(&self) -> bool {
         let (now, heard_at) = self.sent;
         self.accepting.as_ref().is_some_and(|it| it.sends_change)
             && !self.machine.has_lost_attempt()

@@ -5,6 +5,7 @@
 //! says. The client stays with [the group that it began with](KnownGroup).
 
 mod anyway;
+mod balancer;
 mod failure;
 mod interface;
 mod keyed;
@@ -16,6 +17,7 @@ mod single;
 pub(super) use failure::{CLOSED, SILENT};
 pub use failure::{Failure, Trouble, welcomed};
 pub use interface::{Heard, Next, ReplyOf, Said, SaidOf, Work, WorkOf};
+pub(crate) use keyed::OwnSession;
 pub use known_group::{Admitted, KnownGroup};
 pub use single::{answer_to, request, status_in};
 
@@ -55,6 +57,7 @@ pub struct Asking<S: Service> {
     /// The timeout of the present request.
     timeout: Duration,
     pace: pace::Pace,
+    search: balancer::Search,
     known_group: KnownGroup,
     /// The round of the known group in which the last frame was given to the host.
     round: u64,
@@ -124,6 +127,7 @@ impl<S: Service> Asking<S> {
             known_group: KnownGroup::default(),
             round: 0,
             pace: pace::Pace::new(),
+            search: balancer::Search::default(),
             given: known.len(),
             known: known.len(),
             nodes: known,
@@ -207,6 +211,7 @@ impl<S: Service> Asking<S> {
     /// Forgets the last request, and takes the timeout of the next. Refuses what no node takes or reads rightly, before a session is opened.
     fn forget_last(&mut self, next: &WorkOf<S>) -> Result<(), Failure> {
         self.timeout = self.next_timeout.take().unwrap_or(self.usual);
+        self.search.begin();
         (self.pace.timeouts, self.pace.end) = (0, Instant::ORIGIN);
         (self.accepting, self.age, self.is_by_lease) = (None, None, false);
         (self.was_crowded_out, self.is_command) = (None, matches!(next, Work::Command(_)));
@@ -325,6 +330,7 @@ impl<S: Service> Asking<S> {
 
     /// Lets the host send a frame.
     fn send(&mut self, now: Now, node: u8, frame: Vec<u8>, is_change: bool) -> Next<SaidOf<S>> {
+        self.seek_at(node);
         if let Some(node) = self.nodes.get_mut(usize::from(node)) {
             crate::tls::note_cause(&mut node.why, Trouble::silence().text); // Replaced when it answers.
             self.sent = (now.mono, node.heard_at.take());
@@ -357,7 +363,7 @@ impl<S: Service> Asking<S> {
             self.rejection = self.what_nodes_did();
             client::Reply::Rejected
         } else {
-            client::Reply::NotLeader { leader: None }
+            client::Reply::NotLeader { leader: self.stays_with_balancer().then_some(0) }
         };
         let (node, attempt) = self.asked;
         Input::Reply { node, attempt, reply }
@@ -393,7 +399,14 @@ impl<S: Service> Asking<S> {
             }
             (ReplyBody::NotLeader { leader: Some((id, address)) }, _) => {
                 why = format!("says that node {id} leads");
-                Reply::NotLeader { leader: self.place_of(id, address, place) }
+                let leader = self.place_of(id, address, place);
+                self.note_referral(place, id, leader);
+                // After such a reply the machine asks the same node again.
+                if place == 0 && self.stays_with_balancer() {
+                    Reply::Busy
+                } else {
+                    Reply::NotLeader { leader }
+                }
             }
             (ReplyBody::Busy(text), _) => {
                 why = format!("is busy: {text}");

@@ -34,6 +34,8 @@ pub(super) struct Node {
     pub(super) is_slow: bool,
     /// Whether the host has failed to connect to it, or has lost the connection.
     is_unreached: bool,
+    /// Whether it has ever accepted a connection.
+    was_reached: bool,
     check: Check,
 }
 
@@ -59,8 +61,14 @@ impl Node {
             heard_at: None,
             is_slow: false,
             is_unreached: false,
+            was_reached: false,
             check: Check::Due,
         }
+    }
+
+    /// Whether the client has tried its address, and never with success.
+    pub(super) const fn is_hidden(&self) -> bool {
+        self.is_unreached && !self.was_reached
     }
 
     /// Whether it ran another application when it was last asked.
@@ -94,6 +102,7 @@ impl<S: Service> Asking<S> {
         if let Some(node) = self.nodes.get_mut(usize::from(node)) {
             (node.id, node.check) = (Some(id), Check::Due);
             (node.is_misfit, node.is_unreached) = (false, false);
+            node.was_reached = true;
         }
     }
 

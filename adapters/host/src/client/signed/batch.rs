@@ -4,7 +4,6 @@
 //! batches only after `2f + 1` of them have shown these rules.
 
 use super::{Call, Caller};
-use crate::client::session::Failure;
 use crate::group::council::{Asked, status};
 use crate::group::hybrid::batch::decode_answers;
 use crate::signing::{Reply, Request, shared};
@@ -15,7 +14,6 @@ use quorate::id::{Digest, Members};
 use quorate::quorum;
 use quorate::time::Instant;
 use std::sync::Arc;
-use std::time::Duration;
 
 const RULES: u64 = 7;
 /// How many bytes the commands may have together. The rest of a request is for its head and its random tail.
@@ -75,7 +73,7 @@ pub(super) fn size_of_batch(asked: &[u8]) -> Option<usize> {
 
 /// The next request of a client: any single one, or several critical commands.
 #[derive(Debug)]
-pub struct Batch {
+pub(crate) struct Batch {
     kind: Kind,
     /// The bytes of the first request, and then the other commands.
     bytes: Vec<u8>,
@@ -85,12 +83,12 @@ pub struct Batch {
 impl Batch {
     /// Begins with the bytes of an [`Asked`].
     #[must_use]
-    pub const fn of(kind: Kind, asked: Vec<u8>) -> Self {
+    pub(crate) const fn of(kind: Kind, asked: Vec<u8>) -> Self {
         Self { kind, bytes: asked, count: 1 }
     }
 
     /// Adds another request, if this client can send it together with the earlier ones.
-    pub fn add(&mut self, caller: &mut Caller, asked: &[u8]) -> bool {
+    pub(crate) fn add(&mut self, caller: &mut Caller, asked: &[u8]) -> bool {
         let Some((earlier, command)) = command_in(&self.bytes).zip(command_in(asked)) else {
             return false;
         };
@@ -108,7 +106,7 @@ impl Batch {
 
     /// What to [ask](Caller::ask).
     #[must_use]
-    pub fn request(self) -> (Kind, Vec<u8>) {
+    pub(crate) fn request(self) -> (Kind, Vec<u8>) {
         let Some(commands) = command_in(&self.bytes).filter(|_| self.count > 1) else {
             return (self.kind, self.bytes);
         };
@@ -119,25 +117,16 @@ impl Batch {
         (self.kind, [&head, commands].concat())
     }
 
-    /// The outcome of the `nth` of so many requests in a batch. `within` is its timeout.
-    ///
-    /// # Errors
-    /// The failure of the batch, or [`Failure::Unknown`] if its answer lacks this response.
-    pub fn outcome(
-        of_all: &Result<Answer<Vec<u8>>, Failure>,
-        (nth, count): (usize, usize),
-        within: Duration,
-    ) -> Result<Answer<Vec<u8>>, Failure> {
-        let all =
-            of_all.as_ref().map_err(|it| crate::client::group::of_call(it.clone(), within))?;
+    /// The answer to the `nth` of so many requests in a batch, unless the answer to all lacks it.
+    pub(crate) fn answer(
+        all: &Answer<Vec<u8>>,
+        nth: usize,
+        count: usize,
+    ) -> Option<Answer<Vec<u8>>> {
         let Some((answers, _)) = decode_answers(&all.answer).filter(|_| count > 1) else {
-            return Ok(all.clone());
+            return Some(all.clone());
         };
-        let answer = answers
-            .get(count.saturating_sub(nth + 1))
-            .copied()
-            .flatten()
-            .ok_or(Failure::Unknown { within })?;
-        Ok(Answer { at: all.at, answer: answer.to_vec() })
+        let answer = answers.get(count.saturating_sub(nth + 1)).copied().flatten()?;
+        Some(Answer { at: all.at, answer: answer.to_vec() })
     }
 }

@@ -220,6 +220,11 @@ impl Caller {
         self.client
     }
 
+    /// The timeout of the next requests.
+    pub(crate) const fn timeout(&self) -> Span {
+        self.group.give_up
+    }
+
     /// Gives the next requests this timeout.
     #[doc(hidden)]
     pub const fn within(&mut self, give_up: Span) {

@@ -3,12 +3,13 @@
 
 use super::StartError;
 use super::cluster::{Connections, InGroup, OneGroup};
-use super::sender::Sender;
+use crate::client::event_loop::EventLoop;
 use quorate::client::broadcast::{Answer, Kind};
 use quorate::codec::Codec;
 use quorate::id::{ClientId, GroupId};
 use quorate::state_machine::{Position, StateMachine};
 use quorate_host::__private::Value;
+use quorate_host::__private::client::{Signers, Timeout, Unanswered, Unsigned};
 use quorate_host::client::hybrid_cluster::Client as ClusterClient;
 use quorate_host::client::signed::Caller;
 use quorate_host::config::council::Config;
@@ -69,7 +70,7 @@ pub struct Client {
 }
 
 enum Way {
-    Council(Box<Sender>),
+    Council { signers: Signers, event_loop: EventLoop, timeout: Duration },
     Cluster(Box<dyn OneGroup>),
 }
 
@@ -88,7 +89,7 @@ impl Client {
     /// without an answer fails after `timeout`.
     ///
     /// # Errors
-    /// [`StartError`] if a key in `config` is invalid, or a thread cannot be started.
+    /// [`StartError`] if a key in `config` is invalid.
     pub fn new(
         config: &Config,
         keys: Keys,
@@ -116,8 +117,11 @@ impl Client {
         // Without randomness, two programs that use one key could send requests with one name.
         let seed = nonce().unwrap_or(first);
         let caller = Caller::new(config, Arc::new(keys), client, first, timeout.into(), seed);
+        let event_loop = EventLoop::common(identity.cloned());
+        let signers =
+            Signers::of_council(&event_loop.port(), config, vec![caller.map_err(wrong)?], 1);
         Ok(Self {
-            way: Way::Council(Box::new(Sender::start(config, identity, caller.map_err(wrong)?)?)),
+            way: Way::Council { signers, event_loop, timeout },
             client,
             may_command: Permit::check_commands(identity, group, client),
             peers: (
@@ -259,13 +263,18 @@ impl Client {
         kind: Kind,
         asked: Option<Vec<u8>>,
     ) -> Result<Answer<Vec<u8>>, Failure> {
-        let ended = match (&mut self.way, asked.ok_or(Failure::Meaningless)?) {
-            (Way::Cluster(it), asked) => it.ask(kind, asked),
-            (Way::Council(it), asked) => {
-                it.begin(kind, &asked).then(|| it.finish::<S>()).ok_or(Failure::Meaningless)?
+        let asked = asked.ok_or(Failure::Meaningless)?;
+        match &mut self.way {
+            Way::Cluster(it) => it.ask(kind, asked).ok_or(Failure::Unknown),
+            Way::Council { signers, event_loop, timeout } => {
+                let request =
+                    Unsigned { kind, asked, timeout: Timeout::FromTurn(*timeout), waits: true };
+                event_loop.wait(signers.ask::<S>(request)).map_err(|why| match why {
+                    Unanswered::TooLong => Failure::Meaningless,
+                    _ => Failure::Unknown,
+                })
             }
-        };
-        ended.ok_or(Failure::Unknown)
+        }
     }
 }
 

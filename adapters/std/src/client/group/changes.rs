@@ -1,17 +1,11 @@
 //! The changes of a group's leader, members and mode.
 
 use super::Group;
-use crate::client::Connection;
-use crate::client::connect::Steps;
-use quorate_host::__private::{Answers, Tracker};
+use crate::client::event_loop::EventLoop;
+use quorate_host::__private::client;
 use quorate_host::client::changes::Change;
-use quorate_host::client::session::{Failure, Heard, Trouble};
+use quorate_host::client::session::Failure;
 use quorate_host::service::application::Application;
-use quorate_host::tls::Identity;
-use quorate_host::wire::frame::Kind;
-use quorate_host::wire::protocol::{Reply, ReplyBody};
-use std::thread;
-use std::time::{Duration, Instant};
 
 /// The changes that one node notices. The first ones say how things stand: the members, the leader, the mode and the term.
 ///
@@ -35,9 +29,8 @@ use std::time::{Duration, Instant};
 #[derive(Debug)]
 pub struct Changes {
     /// The refusal is `None` once it was told.
-    tracker: Result<Tracker, Option<Failure>>,
-    identity: Option<Identity>,
-    connection: Option<Connection>,
+    changes: Result<client::Changes, Option<Failure>>,
+    event_loop: EventLoop,
 }
 
 impl<A: Application> Group<A> {
@@ -45,8 +38,9 @@ impl<A: Application> Group<A> {
     /// for as long as that answers. A node with many groups tells no mode.
     #[must_use]
     pub fn changes(&self) -> Changes {
-        let identity = self.router.contact().identity.clone();
-        Changes { tracker: Tracker::new(&self.router).map_err(Some), identity, connection: None }
+        let event_loop = EventLoop::own(self.router.contact().identity.clone());
+        let changes = client::Changes::new(event_loop.port(), &self.router).map_err(Some);
+        Changes { changes, event_loop }
     }
 }
 
@@ -54,53 +48,18 @@ impl Iterator for Changes {
     type Item = Result<Change, Failure>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        self.wait(Tracker::PAUSE, Tracker::take)
+        self.wait(client::Changes::next)
     }
 }
 
 impl Changes {
-    /// Asks the node after each pause, until there is something to take.
     pub(super) fn wait<T>(
         &mut self,
-        pause: Duration,
-        take: fn(&mut Tracker) -> Option<T>,
+        next: impl AsyncFnOnce(&mut client::Changes) -> Result<T, Failure>,
     ) -> Option<Result<T, Failure>> {
-        let tracker = match &mut self.tracker {
-            Ok(tracker) => tracker,
-            Err(refusal) => return refusal.take().map(Err),
-        };
-        let began = Instant::now();
-        tracker.begin();
-        loop {
-            if let Some(change) = take(tracker) {
-                return Some(Ok(change));
-            }
-            thread::sleep(pause);
-            let heard = ask(tracker, &mut self.connection, self.identity.as_ref());
-            if let Err(failure) = tracker.hear(heard, began.elapsed()) {
-                return Some(Err(failure));
-            }
+        match &mut self.changes {
+            Ok(changes) => Some(self.event_loop.wait(next(changes))),
+            Err(refusal) => refusal.take().map(Err),
         }
     }
-}
-
-fn ask(tracker: &Tracker, kept: &mut Option<Connection>, identity: Option<&Identity>) -> Answers {
-    let (address, group, within) = tracker.node();
-    let (steps, lost) =
-        (Steps::within(within, tracker.timeout()), |error| Heard::Lost(Trouble::lost(&error)));
-    // The connection is put back only after all answers, so no late answer is taken for another.
-    let mut connection = match kept.take() {
-        Some(it) => it,
-        None => Connection::open(address, group, steps, identity).map_err(Heard::NotReached)?.0,
-    };
-    let mut answers = [const { ReplyBody::Unknown }; 3];
-    for (question, answer) in tracker.questions().map_err(lost)?.iter().zip(&mut answers) {
-        let until = steps.until();
-        connection.write(question, until).map_err(lost)?;
-        let reply: Option<Reply<(), ()>> =
-            connection.read(Kind::Reply, group, until).map_err(lost)?;
-        *answer = reply.ok_or(Heard::Nothing)?.body;
-    }
-    *kept = Tracker::stays(&answers).then_some(connection);
-    Ok(answers)
 }

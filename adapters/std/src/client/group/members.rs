@@ -1,12 +1,11 @@
 //! Changes the members and the leader of an application's group.
 
 use super::Group;
-use super::signer::Signer;
 use crate::client::ask::Asker;
 use crate::node::Node;
 use quorate::id::NodeId;
-use quorate_host::__private::ProcedureExt as _;
-use quorate_host::client::group::{Next, Procedure};
+use quorate_host::__private::client::run_procedure;
+use quorate_host::client::group::Procedure;
 use quorate_host::client::members::NewMember;
 use quorate_host::client::session::Failure;
 use quorate_host::config::ServerConfig;
@@ -14,8 +13,6 @@ use quorate_host::server::Builder;
 use quorate_host::service::application::{Application, Hosted};
 use quorate_host::start::StartError;
 use quorate_host::wire::protocol::Member;
-use std::thread;
-use std::time::Instant;
 
 impl<A: Application> Group<A> {
     /// The members. In a Raft group that is the word of the first node that answers. Where members may lie, they have signed the
@@ -68,29 +65,9 @@ impl<A: Application> Group<A> {
         self.run(self.router.transfer_leadership(to)?).map(drop)
     }
 
-    fn run(&self, mut procedure: Procedure) -> Result<Vec<Member>, Failure> {
-        let (contact, began) = (self.router.contact(), Instant::now());
-        let asker = Asker::new(contact.identity.clone());
-        loop {
-            match procedure.next(began.elapsed()) {
-                Next::Ask { address, number, within } => {
-                    let asked = Instant::now();
-                    let asker = asker.clone().patient(procedure.longest(began.elapsed()));
-                    let answer = asker.answer(&address, contact.group, within, number);
-                    procedure.hear_answer::<A>(answer.ok().flatten(), asked.elapsed());
-                }
-                Next::Request(it) => {
-                    procedure.hear_reply(asker.run_in(*it, contact.group, Some(&contact.known)));
-                }
-                Next::Sign(it) => {
-                    if let Some(it) = Signer::once::<A>(*it, asker.identity())? {
-                        procedure.hear_signed(&it.answer);
-                    }
-                }
-                Next::Wait(pause) => thread::sleep(pause),
-                Next::Done(outcome) => return outcome,
-            }
-        }
+    fn run(&self, procedure: Procedure) -> Result<Vec<Member>, Failure> {
+        let asker = Asker::new(self.router.contact().identity.clone());
+        asker.wait(async |it| run_procedure::<A>(it.port, &self.router, procedure).await)
     }
 }
 

@@ -1,32 +1,26 @@
-//! The handle of an [`Application`] on threads. A [`Router`] decides; this module waits and moves bytes.
+//! The handle of an [`Application`] on threads. A [`Router`] and a client machine decide, and this module waits.
 
 pub(crate) mod changes;
 mod cluster;
-mod hybrid;
 mod members;
-mod pool;
 pub(crate) mod recovery;
 pub(crate) mod service;
-mod signer;
 
-use super::Client;
-use super::shared::Connections;
+use super::event_loop::EventLoop;
 use crate::node::Node;
-use cluster::Courier;
-use hybrid::Batcher;
-use pool::Pool;
 use quorate::id::GroupId;
-use quorate_host::__private::{AskingExt as _, COMMANDS, RouterExt as _, Sharing};
+use quorate_host::__private::RouterExt as _;
+use quorate_host::__private::client::{Accepts, Sessions, Setup, Signed};
+use quorate_host::client::degraded::Aged;
 use quorate_host::client::group::{
-    CommandWay, ReadWay, Router, SESSIONS, SignedRequest, WITHIN, crowded, of_call, response,
+    CommandWay, ReadWay, Router, SESSIONS, SignedRequest, of_call, response,
 };
 use quorate_host::client::guarantee::{Guarantee, Read};
-use quorate_host::client::session::Failure;
+use quorate_host::client::session::{Failure, SaidOf, Work, WorkOf};
 use quorate_host::config::GroupSetup;
 use quorate_host::service::application::{Application, Hosted};
 use quorate_host::signing::Keys;
 use quorate_host::tls::Identity;
-use signer::Signer;
 use std::any::{TypeId, type_name};
 use std::fmt;
 use std::sync::Arc;
@@ -48,56 +42,40 @@ use std::time::Duration;
 /// ```
 pub struct Group<A: Application> {
     router: Router,
-    /// The sessions of commands that need a quorum, which share their connections, and those of all other requests.
-    commands: Arc<Pool<Client<Hosted<A>>>>,
-    sessions: Arc<Pool<Client<Hosted<A>>>>,
-    signed: Option<Signed>,
-    /// Those of the handles beside this one, and whether this one uses them for more than commands.
-    connections: Connections,
-    shares: bool,
+    sessions: Arc<Sessions<Hosted<A>>>,
+    /// The handles beside this one have the same.
+    event_loop: EventLoop,
+    signer: Option<Arc<Signer<A>>>,
 }
 
-#[derive(Clone)]
-enum Signed {
-    /// One signer for each of the client's first IDs. Each has connections and threads of its own.
-    Council(Arc<Pool<Signer>>),
-    Hybrid(Arc<Batcher>),
-    Cluster(Arc<Courier>),
+/// It has a machine of its own, so that signatures delay no other request.
+struct Signer<A: Application> {
+    signed: Signed<A>,
+    event_loop: EventLoop,
 }
 
-impl Signed {
-    fn start<A: Application>(router: &Router) -> Result<Self, Failure> {
-        let contact = router.contact();
-        Ok(match router.cluster_client()? {
-            Some(it) => Self::Cluster(Courier::start::<A>(it, contact.identity.clone())?.into()),
-            None if contact.hybrid.is_some() => {
-                Self::Hybrid(Batcher::start::<A>(router.clone())?.into())
-            }
-            None => Self::Council(Pool::new(1, router.callers().min(SESSIONS))),
-        })
+impl<A: Application> Signer<A> {
+    /// Members of the first release close a connection that several client IDs share.
+    fn start(router: &Router) -> Result<Arc<Self>, Failure> {
+        let event_loop = EventLoop::common(router.contact().identity.clone());
+        let signed = Signed::start(&event_loop.port(), router, SESSIONS, 1)?;
+        Ok(Arc::new(Self { signed, event_loop }))
     }
 }
 
 /// A handle with the group, the keys and the timeout of one on another runtime.
 pub fn handle<A: Application>(router: Router) -> Result<Group<A>, Failure> {
-    let signed = (router.callers() > 0).then(|| Signed::start::<A>(&router)).transpose()?;
-    Ok(Group { signed, ..Group::new(router) })
+    let signer = (router.callers() > 0).then(|| Signer::start(&router)).transpose()?;
+    Ok(Group { signer, ..Group::new(router) })
 }
-
-/// The lanes of the sessions. So a request that needs no quorum never waits behind those that wait for one.
-const QUORUM: usize = 0;
-const CHANGES: usize = 1;
-const READS: usize = 2;
 
 impl<A: Application> Clone for Group<A> {
     fn clone(&self) -> Self {
         Self {
             router: self.router.clone(),
-            commands: Arc::clone(&self.commands),
             sessions: Arc::clone(&self.sessions),
-            signed: self.signed.clone(),
-            connections: self.connections.clone(),
-            shares: self.shares,
+            event_loop: self.event_loop.clone(),
+            signer: self.signer.clone(),
         }
     }
 }
@@ -126,14 +104,14 @@ impl Node {
 
 impl<A: Application> Group<A> {
     fn new(router: Router) -> Self {
-        Self {
-            router,
-            commands: Pool::new(1, COMMANDS),
-            sessions: Pool::new(READS + 1, SESSIONS),
-            signed: None,
-            connections: Connections::default(),
-            shares: false,
-        }
+        let event_loop = EventLoop::common(router.contact().identity.clone());
+        Self::on(event_loop, router, false)
+    }
+
+    fn on(event_loop: EventLoop, router: Router, is_beside: bool) -> Self {
+        let setup = Setup { is_beside, ..Setup::of(router.contact()) };
+        let sessions = Arc::new(Sessions::unchecked(&event_loop.port(), setup));
+        Self { router, sessions, event_loop, signer: None }
     }
 
     /// The handle of another group of the same cluster. All handles that are made in this way, also from each other, share one connection
@@ -149,12 +127,8 @@ impl<A: Application> Group<A> {
     /// # Errors
     /// [`Failure::Refused`] if the nodes have a single group, or for group 0.
     pub fn beside(&self, group: GroupId) -> Result<Self, Failure> {
-        Ok(Self {
-            connections: self.connections.clone(),
-            shares: true,
-            signed: self.signed.clone(),
-            ..Self::new(self.router.beside(group)?)
-        })
+        let other = Self::on(self.event_loop.clone(), self.router.beside(group)?, true);
+        Ok(Self { signer: self.signer.clone(), ..other })
     }
 
     /// A handle for a program that runs no node; a node has [its own](Node::group). With an identity the connections use TLS.
@@ -172,11 +146,9 @@ impl<A: Application> Group<A> {
     /// # Errors
     /// [`Failure::Refused`] if no client of the group has this key, or if the group tolerates only crashes.
     pub fn signed_by(&self, keys: Keys) -> Result<Self, Failure> {
-        let ((router, is_client), mut next) = (self.router.signed_by(keys)?, self.clone());
-        if is_client {
-            next.signed = Some(Signed::start::<A>(&router)?);
-        }
-        Ok(Self { router, ..next })
+        let (router, is_client) = self.router.signed_by(keys)?;
+        let signer = if is_client { Some(Signer::start(&router)?) } else { self.signer.clone() };
+        Ok(Self { router, signer, ..self.clone() })
     }
 
     /// A clone whose calls have this timeout. Without one, a signed request has 30 s, and every other 10 s.
@@ -190,17 +162,12 @@ impl<A: Application> Group<A> {
     /// # Errors
     /// [`Failure`].
     pub fn propose(&self, command: A::Command) -> Result<A::Response, Failure> {
-        match self.router.command::<A>(command)? {
-            CommandWay::Quorum(it) => {
-                response(self.ask_in((&self.commands, 0), Some(Sharing::All), |to| {
-                    let ended = to.command(it);
-                    self.commands.count_command(to.asking.was_crowded_out());
-                    ended
-                })?)
-            }
-            CommandWay::Anyway(it) => response(self.ask(CHANGES, |to| to.command_anyway(it))?.0),
-            CommandWay::Signed(it) => self.sign(it),
-        }
+        let (command, accepts) = match self.router.command::<A>(command)? {
+            CommandWay::Quorum(it) => (it, Accepts::Quorum),
+            CommandWay::Anyway(it) => (it, Accepts::Anything),
+            CommandWay::Signed(it) => return self.sign(it),
+        };
+        response(self.ask(Work::Command(command), accepts)?.0.response()?)
     }
 
     /// Sends a query, and returns an answer with this guarantee.
@@ -208,43 +175,24 @@ impl<A: Application> Group<A> {
     /// # Errors
     /// [`Failure`].
     pub fn read(&self, query: A::Query, guarantee: Guarantee) -> Result<Read<A::Answer>, Failure> {
-        let (answer, age) = match self.router.read::<A>(query, guarantee)? {
-            ReadWay::Quorum(it) => (self.ask(QUORUM, |to| to.query(it))?, None),
-            ReadWay::Lease(it) => (self.ask(QUORUM, |to| to.query_by_lease(it))?, None),
-            ReadWay::Anyway(it) => self.ask(READS, |to| to.query_anyway(it))?,
+        let (query, accepts) = match self.router.read::<A>(query, guarantee)? {
+            ReadWay::Quorum(it) => (it, Accepts::Quorum),
+            ReadWay::Lease(it) => (it, Accepts::Lease),
+            ReadWay::Anyway(it) => (it, Accepts::Anything),
             ReadWay::Signed(it) => return self.sign(it),
         };
-        Ok(Read::new(answer, age))
+        let (said, age) = self.ask(Work::Query(query), accepts)?;
+        Ok(Read::new(said.answer()?, age))
     }
 
-    fn ask<T>(
+    fn ask(
         &self,
-        lane: usize,
-        request: impl FnOnce(&mut Client<Hosted<A>>) -> Result<T, Failure>,
-    ) -> Result<T, Failure> {
-        self.ask_in((&self.sessions, lane), self.shares.then_some(Sharing::OtherGroups), request)
-    }
-
-    fn ask_in<T>(
-        &self,
-        (pool, lane): (&Pool<Client<Hosted<A>>>, usize),
-        sharing: Option<Sharing>,
-        request: impl FnOnce(&mut Client<Hosted<A>>) -> Result<T, Failure>,
-    ) -> Result<T, Failure> {
-        let (contact, within) = (self.router.contact(), self.router.timeout());
-        let ended = pool.lend(lane, within, |_, place, left| {
-            let client = match place {
-                Some(client) => client,
-                None => {
-                    let mut new = Client::new(&contact.nodes, contact.group, WITHIN)?;
-                    new.asking = new.asking.sharing(contact.known.clone());
-                    let shared = sharing.map(|it| (self.connections.clone(), it));
-                    place.insert(Client { shared, ..new.with_identity(contact.identity.clone()) })
-                }
-            };
-            request(client.within(left))
-        });
-        self.outcome(ended, within)
+        work: WorkOf<Hosted<A>>,
+        accepts: Accepts,
+    ) -> Result<Aged<SaidOf<Hosted<A>>>, Failure> {
+        let within = self.router.timeout();
+        let ended = self.event_loop.wait(self.sessions.ask(work, accepts, Some(within)));
+        ended.map_err(|it| of_call(it, within))
     }
 
     fn sign<T>(&self, request: SignedRequest<T>) -> Result<T, Failure> {
@@ -253,30 +201,7 @@ impl<A: Application> Group<A> {
 
     /// Only a cluster has another group than the handle's own.
     fn sign_for<T>(&self, group: GroupId, request: SignedRequest<T>) -> Result<T, Failure> {
-        let (SignedRequest { kind, asked, read }, within) = (request, self.router.signed_timeout());
-        read(match self.signed.as_ref().ok_or_else(|| self.router.unsigned())? {
-            Signed::Cluster(it) => it.ask(group, kind, asked, within),
-            Signed::Hybrid(it) => it.ask(&self.router, kind, asked),
-            Signed::Council(signers) => {
-                let ended = signers.lend(0, within, |nth, place, left| {
-                    let signer =
-                        place.take().map_or_else(|| Signer::start(&self.router, nth), Ok)?;
-                    let (signer, answer) = signer.ask::<A>(kind, &asked, left);
-                    *place = signer;
-                    answer
-                });
-                self.outcome(ended, within)
-            }
-        }?)
-    }
-
-    fn outcome<T>(
-        &self,
-        ended: Result<Result<T, Failure>, usize>,
-        within: Duration,
-    ) -> Result<T, Failure> {
-        let ended =
-            ended.map_err(|others| crowded(&self.router.contact().nodes, within, others))?;
-        ended.map_err(|it| of_call(it, within))
+        let signer = self.signer.as_ref().ok_or_else(|| self.router.unsigned())?;
+        signer.event_loop.wait(signer.signed.ask(&self.router, group, request))
     }
 }

@@ -2,15 +2,15 @@
 
 use super::Group;
 use super::changes::Changes;
-use crate::client::{Client, exchange};
+use crate::client::Client;
+use crate::client::ask::Asker;
 use crate::node::Node;
 use quorate::id::GroupId;
-use quorate_host::__private::{
-    Probe, Progress, RouterExt as _, Sharing, Target, Tracker, changed_in, member_status,
-};
+use quorate_host::__private::client::{self, Accepts, Steps};
+use quorate_host::__private::{Probe, Progress, RouterExt as _, Target, changed_in, member_status};
 use quorate_host::client::Metrics;
 use quorate_host::client::group::response;
-use quorate_host::client::session::Failure;
+use quorate_host::client::session::{Failure, Work};
 use quorate_host::group::cluster::directory::{Command, DIRECTORY, Directory};
 use quorate_host::service::application::Application;
 use std::sync::Arc;
@@ -20,7 +20,10 @@ use std::thread;
 #[must_use]
 pub fn probe(target: Target) -> Arc<Probe> {
     Probe::new(target, |known, address, group, each, frame, identity| {
-        exchange(known, address, group, crate::client::Steps::of(each), frame, identity)
+        Asker::new(identity.cloned()).wait(async |it| {
+            let asker = client::Asker { known: known.cloned(), ..it };
+            asker.exchange(address, group, Steps::of(asker.now(), each.into()), frame).await
+        })
     })
 }
 
@@ -52,12 +55,7 @@ impl<A: Application> Group<A> {
     /// [`Failure`]. A command that must be signed is refused.
     pub fn propose_once(&self, key: &[u8], command: A::Command) -> Result<A::Response, Failure> {
         let command = self.router.keyed::<A>(command)?;
-        response(self.ask_in((&self.commands, 0), Some(Sharing::All), |to| {
-            let own = to.asking.enter_key(key)?;
-            let ended = to.command(command);
-            to.asking.leave_key(own);
-            ended
-        })?)
+        response(self.ask(Work::Command(command), Accepts::Once(key.to_vec()))?.0.response()?)
     }
 
     /// Creates the groups of a cluster with the numbers from `first` to `last`, and returns how many are new. Those that exist stay as
@@ -113,7 +111,7 @@ impl Iterator for Applied {
                 thread::sleep(Progress::PAUSE);
                 member_status(monitor).map(|it| it.summary().applied)
             } else {
-                self.changes.wait(Progress::PAUSE, Tracker::take_applied)?
+                self.changes.wait(client::Changes::applied)?
             };
             if said.as_ref().map_or(true, |it| self.progress.rises_to(*it)) {
                 return Some(said);

@@ -1,0 +1,273 @@
+//! One session with its lines. [`Asking`] decides which node gets a request, and how long to wait for it.
+
+use super::lines::{Event, LineId, Readiness, Sharing, Wish};
+use super::multiplex::{Pending, Reply};
+use super::names::pass_over;
+use super::steps::Steps;
+use super::{Io, Party};
+use crate::client::degraded::Aged;
+use crate::client::session::{Asking, Failure, Heard, Next, ReplyOf, SaidOf, Trouble};
+use crate::service::Service;
+use crate::sorted::SortedMap;
+use crate::wire::diagnostics::{IDENTITY, request_under};
+use crate::wire::frame::{self, Frames};
+use crate::wire::protocol;
+use quorate::time::Instant;
+use std::collections::VecDeque;
+use std::mem;
+
+/// How many of a session's last requests to a node can be answered. It has one under way; the others are earlier attempts.
+const REPLIES: usize = 16;
+
+/// `None` while the request goes on.
+pub(super) type Ended<S> = Option<Result<Aged<SaidOf<S>>, Failure>>;
+
+/// What the session has learned from its node. `None` while it waits.
+type Learned<S> = Option<Heard<ReplyOf<S>>>;
+
+/// A reply that has come while the session did not listen to its node.
+struct Late {
+    number: u64,
+    body: Vec<u8>,
+}
+
+/// A session's use of a line.
+struct Seat {
+    line: LineId,
+    /// Whether the session still has to learn which node it has reached.
+    is_new: bool,
+    sent: VecDeque<Pending>,
+    late: VecDeque<Late>,
+}
+
+enum Stage {
+    Idle,
+    /// It has a request for a line that is not ready.
+    Waits(Frames),
+    /// It sends the request when the node has said its identity.
+    Identifies {
+        request: Frames,
+        asked_at: Instant,
+    },
+    Listens,
+}
+
+pub(super) struct Session<S: Service> {
+    pub(super) asking: Asking<S>,
+    party: Party,
+    sharing: Sharing,
+    seats: SortedMap<u8, Seat>,
+    stage: Stage,
+    /// The node that the stage is about, and when the stage ends.
+    node: u8,
+    until: Instant,
+}
+
+impl<S: Service> Session<S> {
+    pub(super) const fn new(asking: Asking<S>, party: Party, sharing: Sharing) -> Self {
+        let seats = SortedMap::new();
+        Self { asking, party, sharing, seats, stage: Stage::Idle, node: 0, until: Instant::ORIGIN }
+    }
+
+    /// Does what [`Asking`] says, until the session must wait.
+    pub(super) fn follow(&mut self, io: &mut Io, mut next: Next<SaidOf<S>>) -> Ended<S> {
+        loop {
+            let heard = match next {
+                Next::Done(outcome) => {
+                    self.stage = Stage::Idle;
+                    return Some(outcome.map(|it| (it, self.asking.age())));
+                }
+                Next::Send { node, frame } => {
+                    self.node = node;
+                    self.take_seat(io);
+                    self.send(io, Frames(frame))?
+                }
+                Next::Hear { node } => {
+                    self.node = node;
+                    self.listen(io)?
+                }
+            };
+            next = self.asking.hear(io.now, self.node, heard);
+        }
+    }
+
+    pub(super) fn hear(&mut self, io: &mut Io, line: LineId, event: Event<'_>) -> Ended<S> {
+        let node = *self.seats.iter().find(|it| it.1.line == line)?.0;
+        let heard = match event {
+            Event::Ready => self.resume(io, node)?,
+            Event::Ended(ending) => self.lose(io, node, ending.trouble(self.asking.group()))?,
+            Event::Reply(reply) => self.take_reply(io, node, reply)?,
+            Event::Frame(body) => match Reply::read(body) {
+                Ok(reply) => self.take_reply(io, node, reply)?,
+                Err(error) => self.lose(io, node, Trouble::lost(&error))?,
+            },
+        };
+        self.go_on(io, heard)
+    }
+
+    pub(super) fn tick(&mut self, io: &mut Io) -> Ended<S> {
+        let seat = self.seats.get(&self.node);
+        let heard = match self.stage {
+            Stage::Idle => return None,
+            _ if !io.is_due(self.until) => return None,
+            Stage::Listens => Heard::Nothing,
+            // The line stays, because an earlier attempt may still be on its way.
+            Stage::Waits(_) if matches!(io.lines.readiness(seat?.line), Readiness::Stuck) => {
+                Heard::NotReached(Trouble::silence())
+            }
+            Stage::Waits(_) | Stage::Identifies { .. } => {
+                self.lose(io, self.node, Trouble::silence())?
+            }
+        };
+        self.go_on(io, heard)
+    }
+
+    /// Leaves all lines.
+    pub(super) fn close(mut self, io: &mut Io) {
+        while let Some(&node) = self.seats.keys().next() {
+            self.leave(io, node);
+        }
+    }
+
+    fn go_on(&mut self, io: &mut Io, heard: Heard<ReplyOf<S>>) -> Ended<S> {
+        let next = self.asking.hear(io.now, self.node, heard);
+        self.follow(io, next)
+    }
+
+    /// Makes sure that the session has a line to its node.
+    fn take_seat(&mut self, io: &mut Io) {
+        let now = io.now.mono;
+        let fits = |it: &Seat| io.lines.leads_to(now, it.line, self.wish());
+        if !self.asking.doubts_connection() && self.seats.get(&self.node).is_some_and(fits) {
+            return;
+        }
+        self.leave(io, self.node);
+        if self.asking.sought().is_some() {
+            pass_over(self.asking.address(self.node));
+        }
+        let (each, end) = self.asking.steps(self.node);
+        let line = io.lines.join(now, self.party, self.wish(), Steps::new(each, end));
+        let seat = Seat { line, is_new: true, sent: VecDeque::new(), late: VecDeque::new() };
+        self.seats.insert(self.node, seat);
+    }
+
+    fn wish(&self) -> Wish<'_> {
+        Wish {
+            address: self.asking.address(self.node),
+            group: self.asking.group(),
+            sharing: self.sharing,
+            node: self.asking.sought(),
+        }
+    }
+
+    fn leave(&mut self, io: &mut Io, node: u8) {
+        let Some(Seat { line, sent, .. }) = self.seats.remove(&node) else { return };
+        sent.into_iter().for_each(|it| io.lines.forget(line, it));
+        io.lines.leave(line, self.party);
+    }
+
+    fn send(&mut self, io: &mut Io, request: Frames) -> Learned<S> {
+        let now = io.now.mono;
+        let seat = self.seats.get_mut(&self.node)?;
+        let id = match io.lines.readiness(seat.line) {
+            Readiness::Ready(id) => id,
+            Readiness::Stuck => {
+                return self.wait(io, Stage::Waits(request), self.asking.deadline());
+            }
+            // The reason comes as an event.
+            Readiness::Gone => return self.wait(io, Stage::Waits(request), now),
+            Readiness::Opens(of_line) => {
+                let (each, end) = self.asking.steps(self.node);
+                // A more patient session may have begun the line.
+                let until = if of_line > each { now.after(each).min(end) } else { end };
+                return self.wait(io, Stage::Waits(request), until);
+            }
+        };
+        if let Some(id) = id.filter(|_| mem::take(&mut seat.is_new)) {
+            self.asking.reached(self.node, id);
+        }
+        if !self.asking.must_identify(self.node) {
+            self.write(io, &request);
+            return self.listen(io);
+        }
+        seat.late.clear();
+        let question = request_under(IDENTITY, self.asking.group()).unwrap_or_default();
+        self.write(io, &Frames(question));
+        let until = self.asking.identify_by(now, self.node);
+        self.wait(io, Stage::Identifies { request, asked_at: now }, until)
+    }
+
+    fn write(&mut self, io: &mut Io, frames: &Frames) {
+        let Some(Seat { line, sent, .. }) = self.seats.get_mut(&self.node) else { return };
+        io.lines.request(io.now.mono, *line, self.party, frames, sent);
+        sent.drain(..sent.len().saturating_sub(REPLIES)).for_each(|it| io.lines.forget(*line, it));
+    }
+
+    fn wait(&mut self, io: &mut Io, stage: Stage, until: Instant) -> Learned<S> {
+        self.stage = stage;
+        self.until = until;
+        io.wake_at(until);
+        None
+    }
+
+    fn listen(&mut self, io: &mut Io) -> Learned<S> {
+        self.wait(io, Stage::Listens, self.asking.deadline());
+        let Late { number, body } = self.seats.get_mut(&self.node)?.late.pop_front()?;
+        self.take_reply(io, self.node, Reply { to: None, number, body: &body })
+    }
+
+    /// The line to a node has become ready.
+    fn resume(&mut self, io: &mut Io, node: u8) -> Learned<S> {
+        let Stage::Waits(request) = &mut self.stage else { return None };
+        let request = (node == self.node).then(|| Frames(mem::take(&mut request.0)))?;
+        if self.asking.sought().is_some() {
+            let seat =
+                self.seats.get_mut(&node).filter(|it| it.is_new && self.sharing == Sharing::All);
+            seat.into_iter()
+                .for_each(|it| it.line = io.lines.move_to_twin(io.now.mono, it.line, self.party));
+        }
+        self.send(io, request)
+    }
+
+    /// Gives up the line to a node.
+    fn lose(&mut self, io: &mut Io, node: u8, trouble: Trouble) -> Learned<S> {
+        self.leave(io, node);
+        match self.stage {
+            _ if node != self.node => None,
+            Stage::Idle => None,
+            Stage::Waits(_) => Some(Heard::NotReached(trouble)),
+            Stage::Identifies { .. } => {
+                pass_over(self.asking.address(node));
+                Some(Heard::NotReached(trouble))
+            }
+            Stage::Listens => Some(Heard::Lost(trouble)),
+        }
+    }
+
+    fn take_reply(&mut self, io: &mut Io, node: u8, reply: Reply<'_>) -> Learned<S> {
+        let Reply { to, number, body } = reply;
+        let seat = self.seats.get_mut(&node)?;
+        seat.sent.retain(|it| Some(*it) != to);
+        if node != self.node || matches!(self.stage, Stage::Idle | Stage::Waits(_)) {
+            seat.late.drain(..seat.late.len().saturating_sub(REPLIES - 1));
+            seat.late.push_back(Late { number, body: body.to_vec() });
+            return None;
+        }
+        let body = match frame::decode(body) {
+            Ok(body) => body,
+            Err(error) => return self.lose(io, node, Trouble::lost(&error)),
+        };
+        let Stage::Identifies { request, asked_at } = &mut self.stage else {
+            return Some(Heard::Reply(protocol::Reply { number, body }));
+        };
+        // A late reply to an earlier attempt is dropped.
+        let request = (number == IDENTITY).then(|| Frames(mem::take(&mut request.0)))?;
+        let round_trip = io.now.mono.since(*asked_at);
+        if let Err(trouble) = self.asking.identified(io.now, node, &body) {
+            return self.lose(io, node, trouble);
+        }
+        self.asking.connected(io.now, round_trip);
+        self.write(io, &request);
+        self.listen(io)
+    }
+}
