@@ -4,9 +4,26 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The modules of this crate. Each may import those before it.
-const LAYERS: [&str; 18] = [
-    "sorted", "text", "logging", "clock", "disk", "wire", "service", "tls", "signing", "config",
-    "observer", "storage", "group", "client", "start", "server", "stream", "legacy",
+const LAYERS: [&str; 19] = [
+    "sorted",
+    "text",
+    "logging",
+    "clock",
+    "disk",
+    "wire",
+    "service",
+    "tls",
+    "signing",
+    "config",
+    "observer",
+    "storage",
+    "group",
+    "client",
+    "start",
+    "server",
+    "client_machine",
+    "stream",
+    "legacy",
 ];
 
 /// What reads a clock, starts or blocks a thread, or opens a file or a socket.
@@ -155,6 +172,12 @@ fn the_runtimes_are_thin() {
                 source.path
             );
         }
+    }
+    // A retry, a redirect and the sharing of a connection would need one of these.
+    let decisions = ["Asking", "Heard", "Next::", "Inbox", "frame::encode", "Span::secs", "Span::millis"];
+    for source in ["std", "tokio"].into_iter().flat_map(sources).filter(|it| it.module() == "client") {
+        let found = decisions.into_iter().find(|it| source.code.contains(it));
+        assert_eq!(found, None, "{} decides what the client machine should", source.path);
     }
     let example = fs::read_to_string(folder_of("std").join("examples/own_runtime.rs")).unwrap();
     assert!(example.lines().count() <= 150);
