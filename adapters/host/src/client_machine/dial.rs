@@ -225,12 +225,12 @@ impl Dial {
         self.stage = Stage::Races;
         self.until = now.after(self.steps.lookup).min(self.steps.end);
         self.race = Race::default();
-        names::look_up(&target.address).into_iter().for_each(|it| wires.run(it));
+        names::look_up(&target.address, wires.numeric).into_iter().for_each(|it| wires.run(it));
         self.race(now, target, wires)
     }
 
     fn race(&mut self, now: Instant, target: &Target, wires: &mut Wires) -> Progress {
-        let found = names::found(&target.address);
+        let found = names::found(&target.address, wires.numeric);
         let tick = now.since(self.began).divided(4).clamp(FIRST_TICK, LONGEST_TICK);
         self.looks_at = found.is_looking.then(|| now.after(tick));
         self.race.add(&found.addresses);

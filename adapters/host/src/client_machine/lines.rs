@@ -2,7 +2,7 @@
 
 use super::dial::{Dial, Ending, Handshake, Opened, Progress, Target};
 use super::multiplex::{Multiplexer, Pending, Reply};
-use super::names::pass_over;
+use super::names::{Numeric, pass_over};
 use super::steps::Steps;
 use super::wires::Wires;
 use super::{AgentId, Party};
@@ -157,13 +157,13 @@ pub(super) struct Lines {
 }
 
 impl Lines {
-    pub(super) const fn new(identity: Option<Identity>) -> Self {
+    pub(super) const fn new(identity: Option<Identity>, numeric: Numeric) -> Self {
         Self {
             all: SortedMap::new(),
             timed: SortedSet::new(),
             written: Vec::new(),
             notices: VecDeque::new(),
-            wires: Wires::new(identity),
+            wires: Wires::new(identity, numeric),
             last: LineId::FIRST,
         }
     }

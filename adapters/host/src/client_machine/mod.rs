@@ -49,11 +49,14 @@ pub use signed::Signed;
 pub use signers::{Signers, Unanswered, Unsigned};
 pub use steps::Steps;
 
+use crate::clock::random;
 use crate::server::io::Happened;
 use crate::server::{Input, Output};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::tls::Identity;
 use lines::{Event, LineId, Lines, News, Notice};
+use names::Numeric;
+use quorate::rng::Rng;
 use quorate::time::{Instant, Now};
 use std::any::Any;
 use std::fmt;
@@ -89,9 +92,15 @@ struct Io {
     lines: Lines,
     agent: AgentId,
     alarm: Option<Instant>,
+    /// Set in a simulation. Otherwise the operating system seeds each session.
+    seeds: Option<Rng>,
 }
 
 impl Io {
+    fn seed(&mut self) -> u64 {
+        self.seeds.as_mut().map_or_else(random, Rng::draw)
+    }
+
     const fn party(&self, part: usize) -> Party {
         Party { agent: self.agent, part }
     }
@@ -162,8 +171,17 @@ impl ClientMachine {
     /// With an identity the connections use TLS.
     #[must_use]
     pub fn new(identity: Option<Identity>) -> Self {
-        let lines = Lines::new(identity);
-        let io = Io { now: Now::mono(0), lines, agent: AgentId(0), alarm: None };
+        Self::of(Lines::new(identity, |it| it.parse().ok()), None)
+    }
+
+    /// A machine without TLS whose sessions follow from a seed. It looks up no name for which `numeric` has an address.
+    #[must_use]
+    pub fn simulated(seed: u64, numeric: Numeric) -> Self {
+        Self::of(Lines::new(None, numeric), Some(Rng::new(seed)))
+    }
+
+    fn of(lines: Lines, seeds: Option<Rng>) -> Self {
+        let io = Io { now: Now::mono(0), lines, agent: AgentId(0), alarm: None, seeds };
         Self { agents: SortedMap::new(), alarms: SortedSet::new(), touched: Vec::new(), io }
     }
 

@@ -21,6 +21,9 @@ fn names() -> MutexGuard<'static, SortedMap<String, Lookup>> {
     NAMES.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Reads an address that needs no look-up.
+pub(super) type Numeric = fn(&str) -> Option<SocketAddr>;
+
 /// What an address stands for at present.
 #[derive(Default)]
 pub(super) struct Found {
@@ -30,8 +33,8 @@ pub(super) struct Found {
     pub(super) failure: Option<String>,
 }
 
-pub(super) fn found(address: &str) -> Found {
-    if let Ok(number) = address.parse() {
+pub(super) fn found(address: &str, numeric: Numeric) -> Found {
+    if let Some(number) = numeric(address) {
         return Found { addresses: vec![number], ..Found::default() };
     }
     names().get(address).map_or_else(Found::default, |it| Found {
@@ -42,8 +45,8 @@ pub(super) fn found(address: &str) -> Found {
 }
 
 /// The job that looks a name up, if that is due.
-pub(super) fn look_up(address: &str) -> Option<Job> {
-    if address.parse::<SocketAddr>().is_ok() {
+pub(super) fn look_up(address: &str, numeric: Numeric) -> Option<Job> {
+    if numeric(address).is_some() {
         return None;
     }
     let mut all = names();

@@ -66,8 +66,8 @@ impl Setup {
         Self { known: contact.known.clone(), ..Self::new(&contact.nodes, contact.group, WITHIN) }
     }
 
-    fn asking<S: Service>(&self) -> Result<Asking<S>, Failure> {
-        Ok(Asking::new(&self.nodes, self.group, self.within)?.sharing(self.known.clone()))
+    fn asking<S: Service>(&self, seed: u64) -> Result<Asking<S>, Failure> {
+        Ok(Asking::seeded(&self.nodes, self.group, self.within, seed)?.sharing(self.known.clone()))
     }
 }
 
@@ -96,7 +96,7 @@ impl<S: Service> Sessions<S> {
     /// # Errors
     /// As [`Asking::new`].
     pub fn new(port: &Port, setup: Setup) -> Result<Self, Failure> {
-        setup.asking::<S>().map(|_| Self::unchecked(port, setup))
+        setup.asking::<S>(0).map(|_| Self::unchecked(port, setup))
     }
 
     /// The same. If the setup is invalid, each request is refused.
@@ -287,14 +287,14 @@ impl<S: Service> Pool<S> {
         });
     }
 
-    fn add_session(&mut self, io: &Io, sort: Sort) -> Result<usize, Failure> {
+    fn add_session(&mut self, io: &mut Io, sort: Sort) -> Result<usize, Failure> {
         let sharing = match sort {
             Sort::Command => Sharing::All,
             _ if self.common.setup.is_beside => Sharing::OtherGroups,
             _ => Sharing::Nobody,
         };
         let part = self.places.iter().position(Option::is_none).unwrap_or(self.places.len());
-        let session = Session::new(self.common.setup.asking()?, io.party(part), sharing);
+        let session = Session::new(self.common.setup.asking(io.seed())?, io.party(part), sharing);
         self.places.resize_with(self.places.len().max(part + 1), || None);
         self.places[part] = Some(Place { session, running: None });
         Ok(part)

@@ -1,6 +1,7 @@
 //! The outputs of a machine, and to which line each connection belongs.
 
 use super::lines::LineId;
+use super::names::Numeric;
 use crate::server::io::{Bytes, Lane, Told};
 use crate::server::{ConnectionId, Dial, Job, Order, Output};
 use crate::sorted::SortedMap;
@@ -13,6 +14,7 @@ use std::net::SocketAddr;
 
 pub(super) struct Wires {
     identity: Option<Identity>,
+    pub(super) numeric: Numeric,
     pub(super) outputs: Vec<Output>,
     /// The line that gets the next connections.
     pub(super) dialing: LineId,
@@ -21,9 +23,10 @@ pub(super) struct Wires {
 }
 
 impl Wires {
-    pub(super) const fn new(identity: Option<Identity>) -> Self {
+    pub(super) const fn new(identity: Option<Identity>, numeric: Numeric) -> Self {
         Self {
             identity,
+            numeric,
             outputs: Vec::new(),
             dialing: LineId::FIRST,
             owners: SortedMap::new(),

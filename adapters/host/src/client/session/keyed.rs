@@ -1,7 +1,6 @@
 //! Commands under a key, sent by a client that has a session of its own and keeps its connections.
 
 use super::{ATTEMPT, Asking, BACKOFF, Failure, SaidOf, WorkOf};
-use crate::clock::random;
 use crate::service::Service;
 use quorate::client::{Client, Config};
 use quorate::codec::digest;
@@ -59,7 +58,7 @@ impl<S: Service> Asking<S> {
         let config = Config {
             client: session_of(key),
             nodes: u8::try_from(self.known).unwrap_or(u8::MAX),
-            seed: random(),
+            seed: self.rng.draw(),
             attempt,
             give_up,
             backoff: Span::from(BACKOFF),

@@ -32,6 +32,7 @@ use anyway::Accepting;
 use nodes::{Node, START_AGAIN};
 use quorate::client::{self, Input, Kind, Outcome, Output, What};
 use quorate::id::{ClientId, GroupId};
+use quorate::rng::Rng;
 use quorate::time::{Instant, Now, Span};
 use quorate::{Machine, replica};
 use std::fmt;
@@ -49,6 +50,8 @@ pub struct Asking<S: Service> {
     machine: client::Client<WorkOf<S>, SaidOf<S>>,
     outbox: Vec<Output<SaidOf<S>>>,
     numbers: keyed::Numbers,
+    /// Seeds the sessions of keys.
+    rng: Rng,
     group: GroupId,
     /// The timeout of requests that have none of their own.
     usual: Duration,
@@ -100,6 +103,17 @@ impl<S: Service> Asking<S> {
     /// [`Failure::Refused`], if `nodes` is empty or has more nodes than a group can have, or if `timeout` is
     /// zero.
     pub fn new(nodes: &[String], group: GroupId, timeout: Duration) -> Result<Self, Failure> {
+        Self::seeded(nodes, group, timeout, random())
+    }
+
+    /// The same. The ids of its sessions follow from the seed, so no other client may have that.
+    pub(crate) fn seeded(
+        nodes: &[String],
+        group: GroupId,
+        timeout: Duration,
+        seed: u64,
+    ) -> Result<Self, Failure> {
+        let mut rng = Rng::new(seed);
         let mut known: Vec<Node> = Vec::new();
         for address in nodes {
             if known.iter().all(|node| node.address != *address) {
@@ -107,9 +121,9 @@ impl<S: Service> Asking<S> {
             }
         }
         let config = client::Config {
-            client: ClientId::new(random()),
+            client: ClientId::new(rng.draw()),
             nodes: u8::try_from(known.len()).unwrap_or(u8::MAX),
-            seed: random(),
+            seed: rng.draw(),
             attempt: Span::from(ATTEMPT.min(timeout)),
             give_up: Span::from(timeout),
             backoff: Span::from(BACKOFF),
@@ -138,7 +152,8 @@ impl<S: Service> Asking<S> {
             is_by_lease: false,
             is_command: false,
             // Sessions with the highest numbers belong to critical commands.
-            alone: (ClientId::new(random() >> 2), 0),
+            alone: (ClientId::new(rng.draw() >> 2), 0),
+            rng,
             age: None,
             was_crowded_out: None,
         })
