@@ -45,7 +45,9 @@ impl Conversation {
         let (listener, heard) = promise();
         self.0.call(move |it: &mut Talking, io| {
             io.lines.send(it.line, &frames);
-            io.lines.expect(it.line, Some(kind));
+            if it.heard.is_empty() {
+                io.lines.expect(it.line, Some(kind));
+            }
             it.listener = Some(listener);
             it.until = Some(until);
         });
