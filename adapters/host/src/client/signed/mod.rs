@@ -106,9 +106,12 @@ fn beginning() -> (u64, u64) {
     (first, nonce().unwrap_or(first))
 }
 
-/// What follows the answer in a reply: the name of its request, and then perhaps a path.
+/// What follows the answer in a reply: the name of its request, and then perhaps a path. A reply counts for nothing if a user's
+/// `Deserialize` panics on it, because a single liar could otherwise end the client.
 fn after_answer<S: Service>(reply: &Reply) -> Option<&[u8]> {
-    Some(postcard::take_from_bytes::<Said<S::Response, S::Answer>>(&reply.result).ok()?.1)
+    let result = &reply.result[..];
+    let split = || postcard::take_from_bytes::<Said<S::Response, S::Answer>>(result).ok();
+    Some(std::panic::catch_unwind(split).ok()??.1)
 }
 
 /// A client, without IO. It has one request at a time.
