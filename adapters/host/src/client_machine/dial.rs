@@ -125,13 +125,13 @@ pub(super) struct Dial {
 }
 
 impl Dial {
-    /// It begins with the first [tick](Self::tick).
-    pub(super) fn new(now: Instant, steps: Steps) -> Self {
+    /// It begins with the first [tick](Self::tick) from this time on.
+    pub(super) fn new(begins: Instant, steps: Steps) -> Self {
         Self {
             steps,
-            began: now,
+            began: begins,
             stage: Stage::Pauses,
-            until: now,
+            until: begins,
             race: Race::default(),
             looks_at: None,
             failure: None,

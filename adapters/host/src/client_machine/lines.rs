@@ -20,6 +20,9 @@ use std::mem;
 /// A line ends if its node takes no byte for so long. A shared one gets no further request if its node answers none for so long.
 /// TCP may need minutes to notice a cut.
 const PATIENCE: Span = Span::secs(10);
+/// A line that seeks one of the nodes behind an address waits so long before it connects. The sessions that seek meanwhile share it, so
+/// their number does not multiply the connections.
+const SEEKING: Span = Span::millis(20);
 /// So many bytes of one step go to the stream in one piece.
 const TOGETHER: usize = 64 << 10;
 
@@ -176,8 +179,19 @@ impl Lines {
         target: Target,
         steps: Steps,
     ) -> LineId {
+        self.open_at(now, now, user, target, steps)
+    }
+
+    fn open_at(
+        &mut self,
+        now: Instant,
+        begins: Instant,
+        user: Party,
+        target: Target,
+        steps: Steps,
+    ) -> LineId {
         self.last.0 += 1;
-        let state = State::Dials(Box::new(Dial::new(now, steps)));
+        let state = State::Dials(Box::new(Dial::new(begins, steps)));
         let users = SortedSet::from_iter([user]);
         self.all.insert(self.last, Line { target, state, users, shared: None });
         self.timed.insert(self.last);
@@ -196,12 +210,9 @@ impl Lines {
         let found = self.all.iter().find(|it| it.1.has_room(wish) && it.1.leads_to(now, wish));
         let id = found.map(|it| *it.0).unwrap_or_else(|| {
             let address = wish.address.to_owned();
-            self.open(
-                now,
-                user,
-                Target { address, group: wish.group, handshake: Handshake::Client },
-                steps,
-            )
+            let target = Target { address, group: wish.group, handshake: Handshake::Client };
+            let begins = wish.node.map_or(now, |_| now.after(SEEKING));
+            self.open_at(now, begins, user, target, steps)
         });
         let Some(line) = self.all.get_mut(&id).filter(|_| wish.sharing != Sharing::Nobody) else {
             return id;

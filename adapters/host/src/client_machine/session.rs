@@ -184,7 +184,12 @@ impl<S: Service> Session<S> {
             }
         };
         if let Some(id) = id.filter(|_| mem::take(&mut seat.is_new)) {
+            let is_missed = self.asking.misses_leader(self.node, id);
             self.asking.reached(self.node, id);
+            if is_missed {
+                self.take_seat(io);
+                return self.send(io, request);
+            }
         }
         if !self.asking.must_identify(self.node) {
             self.write(io, &request);

@@ -2,18 +2,22 @@
 //!
 //! An address may lead to another node with each connection, and the nodes' own addresses may not be reachable. The client suspects that
 //! when a node names a leader whose address was not given, has never answered, and has just failed. It then *seeks* that leader: its next
-//! attempt at the address that has named it takes another connection. A leader that has merely died causes no such connections, because
-//! the client has been given its address or has used it.
+//! attempt at the address that has named it takes another connection. While such connections lead to ever other nodes, the attempt
+//! takes up to [`MISSES`] more of them. A leader that has merely died looks the same to a session that has never used its address, so the
+//! machine pauses before each such connection, and sessions share it.
 //!
 //! If only one address was given, the client stays there for [`TRIES`] attempts. Otherwise each of them would first wait for all addresses
 //! that cannot be reached.
 
 use super::Asking;
+use super::nodes::Node;
 use crate::service::Service;
 use quorate::id::NodeId;
 
-/// A random choice among five nodes misses the leader so often in a row for one request in a hundred.
+/// The pauses between so many attempts fill the usual timeout.
 const TRIES: u8 = 20;
+/// A random choice among five nodes misses the leader so often in a row for one attempt in six.
+const MISSES: u8 = 8;
 
 /// A leader that a node has named.
 #[derive(Clone, Copy, Debug)]
@@ -29,6 +33,10 @@ pub(super) struct Search {
     last: Option<Referral>,
     /// The node to which the present attempt should go.
     sought: Option<NodeId>,
+    /// How many connections of that attempt have led elsewhere.
+    misses: u8,
+    /// Whether the client has ever sought a leader.
+    has_sought: bool,
     /// How often the present request has stayed with the given address.
     tries: u8,
 }
@@ -64,6 +72,23 @@ impl<S: Service> Asking<S> {
     pub(super) fn seek_at(&mut self, place: u8) {
         self.search.sought = self.dead_end().filter(|it| it.by == place).map(|it| it.leader);
         self.search.last.take_if(|it| it.by == place);
+        self.search.misses = 0;
+        self.search.has_sought |= self.search.sought.is_some();
+    }
+
+    /// A new connection has led to this node. Returns whether the attempt takes another one. Call it before [`reached`](Self::reached).
+    pub(crate) fn misses_leader(&mut self, place: u8, id: NodeId) -> bool {
+        let is_other = self.nodes.get(usize::from(place)).is_some_and(|it| it.id != Some(id));
+        let is_missed = self.search.sought.is_some_and(|it| it != id);
+        let goes_on = is_other && is_missed && self.search.misses < MISSES;
+        self.search.misses += u8::from(goes_on);
+        goes_on
+    }
+
+    /// Whether the next attempt goes to the only address that was given, after one that has reached no node.
+    pub(super) fn returns_to_balancer(&mut self) -> bool {
+        let is_hidden = self.nodes.get(usize::from(self.asked.0)).is_some_and(Node::is_hidden);
+        self.stays_with_balancer() || self.given == 1 && self.search.has_sought && is_hidden
     }
 
     /// Whether the next attempt goes to the only address that was given, because the leader cannot be reached in another way.

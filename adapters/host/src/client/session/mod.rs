@@ -378,7 +378,7 @@ impl<S: Service> Asking<S> {
             self.rejection = self.what_nodes_did();
             client::Reply::Rejected
         } else {
-            client::Reply::NotLeader { leader: self.stays_with_balancer().then_some(0) }
+            client::Reply::NotLeader { leader: self.returns_to_balancer().then_some(0) }
         };
         let (node, attempt) = self.asked;
         Input::Reply { node, attempt, reply }

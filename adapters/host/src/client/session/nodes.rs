@@ -23,7 +23,7 @@ pub(super) const START_AGAIN: &str = "if the group was restored or made anew, tr
 pub(super) struct Node {
     pub(super) address: String,
     /// The node's number, once this node or another has told it.
-    id: Option<NodeId>,
+    pub(super) id: Option<NodeId>,
     /// What happened when it was last asked.
     pub(super) why: String,
     /// Whether it belongs to another group, so that asking again is useless.
