@@ -3,7 +3,9 @@
 #[cfg(feature = "__member")]
 pub use crate::member::run::run_with as run_member_with;
 #[cfg(feature = "swarm")]
-pub use crate::nodes::{data_folder::DataFolder, event_loop::EventLoop, run::run_nodes_with};
+pub use crate::nodes::{
+    client_loop::ClientLoop, data_folder::DataFolder, event_loop::EventLoop, run::run_nodes_with,
+};
 
 /// Whether `QUORATE_THOROUGH` is set, as it is in `.ci/run all`. Only a thorough search must reach every situation.
 #[must_use]

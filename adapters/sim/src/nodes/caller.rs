@@ -1,33 +1,49 @@
-//! The clients of leases and registers: their requests, and the guarantees that they see.
+//! The clients of leases and registers: their requests, and the guarantees that they see. Each has a shipped handle in an
+//! [office](super::offices).
 
-use super::Kind;
 use super::coverage::Mark;
 use super::deployment::Deployment;
-use super::lines::Who;
-use super::state::{self, Reply, Request};
-use crate::swarm::host::process::{Attempt, Call, Came, Process};
+use super::state::{self, State};
+use crate::swarm::host::process::{Call, Came, Process};
 use crate::swarm::hosted::{Answer, Work};
-use crate::swarm::oracle::{Verdict, ensure};
+use crate::swarm::oracle::{Verdict, Violation, ensure};
 use crate::swarm::workload::{LEASES, Response};
-use quorate::client::{self, Outcome, What};
+use quorate::client::Outcome;
 use quorate::hlc;
 use quorate::id::GroupId;
 use quorate::lease::holder;
 use quorate::lease::{self, Name, Token};
-use quorate::replica;
 use quorate::time::Span;
+use quorate_host::__private::client::{Accepts, Sessions, Setup};
+use quorate_host::client::session::{self, Failure, Said, SaidOf};
 use quorate_host::service::either::Extended::First;
 use quorate_host::sorted::SortedMap;
-use quorate_host::wire::protocol::{Ask, ReplyBody};
-use quorate_host::wire::read_lease;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::task::{Context, Poll, Waker};
+
+/// By how many microseconds a request may outlast its timeout.
+const LATE: u64 = 1_000;
+
+type Ended = Result<SaidOf<State>, Failure>;
+
+/// A request that is under way.
+struct Request {
+    future: Pin<Box<dyn Future<Output = Ended>>>,
+    /// When its timeout ends, without the time in which all machines were off.
+    until: u64,
+}
 
 /// A client of a group.
 pub(super) struct Client {
     /// Which clients use the same leases and registers.
     pub(super) history: usize,
+    office: usize,
     group: GroupId,
-    /// The places of the nodes.
-    nodes: Vec<usize>,
+    timeout: Span,
+    /// `None` before its first request, and when it starts again.
+    handle: Option<Rc<Sessions<State>>>,
+    request: Option<Request>,
     pub(super) process: Process,
     /// How many requests have ended with a known outcome.
     pub(super) answered: u64,
@@ -54,19 +70,20 @@ impl Callers {
     pub(super) fn add(
         &mut self,
         history: usize,
+        office: usize,
         group: GroupId,
-        nodes: Vec<usize>,
-        (timeout, seed): (Span, u64),
+        timeout: Span,
+        seed: u64,
     ) {
-        let number = self.all.len() as u32;
         let margin = holder::Config::beside(LEASES.guard, hlc::Config::default().max_offset);
-        let count = nodes.len() as u8;
-        let process = Process::new(number, count, seed, margin, timeout);
         self.all.push(Client {
             history,
+            office,
             group,
-            nodes,
-            process,
+            timeout,
+            handle: None,
+            request: None,
+            process: Process::without_session(self.all.len() as u32, seed, margin),
             answered: 0,
             rests_after: u64::MAX,
         });
@@ -110,33 +127,59 @@ impl Deployment {
         self.came(caller, came)
     }
 
-    pub(super) fn unreachable(&mut self, caller: usize, at: usize) -> Verdict {
+    /// Gives the clients the outcomes of their requests.
+    pub(super) fn poll_callers(&mut self) -> Verdict {
+        (0..self.callers.all.len()).try_for_each(|it| self.poll_caller(it))
+    }
+
+    fn poll_caller(&mut self, caller: usize) -> Verdict {
         let client = &mut self.callers.all[caller];
-        let Some(place) = client.nodes.iter().position(|it| *it == at) else { return Ok(()) };
-        let came = client.process.unreachable(self.world.now, place as u8);
+        let Some(Request { future, until }) = &mut client.request else { return Ok(()) };
+        ensure(self.world.now - self.skipped <= *until + LATE, "N6", || {
+            format!("a request of client {caller} has outlasted its timeout")
+        })?;
+        let Poll::Ready(ended) = future.as_mut().poll(&mut Context::from_waker(Waker::noop()))
+        else {
+            return Ok(());
+        };
+        client.request = None;
+        if let Err(failure) = &ended {
+            self.world.log(|| format!("client {caller} fails: {failure}"));
+            self.restart_caller_after(caller, failure);
+        }
+        let came = self.callers.all[caller].process.end(self.world.now, outcome_of(ended)?);
         self.came(caller, came)
     }
 
-    pub(super) fn reply(&mut self, caller: usize, at: usize, reply: Reply) -> Verdict {
-        let nodes = &self.callers.all[caller].nodes;
-        let leader = match &reply.body {
-            // A group of a hybrid cluster has ids of its own.
-            ReplyBody::NotLeader { leader: Some((_, address)) }
-                if self.settings.kind == Kind::HybridCluster =>
-            {
-                self.place_of(address)
-            }
-            ReplyBody::NotLeader { leader: Some((id, _)) } => {
-                nodes.iter().position(|it| self.nodes[*it].id == id.number())
-            }
-            _ => None,
+    /// A client is started again if its failure says so, or if its addresses are not the present ones.
+    fn restart_caller_after(&mut self, caller: usize, failure: &Failure) {
+        let addresses = self.addresses_for(self.callers.all[caller].office);
+        let is_advised = failure.to_string().contains("start it again");
+        self.callers.all[caller].handle.take_if(|it| is_advised || it.setup().nodes != addresses);
+    }
+
+    fn new_handle(&self, caller: usize) -> Rc<Sessions<State>> {
+        let Client { office, group, timeout, .. } = self.callers.all[caller];
+        let setup = Setup::new(&self.addresses_for(office), group, timeout.into());
+        let setup = Setup { is_beside: self.settings.kind.is_cluster(), ..setup };
+        Rc::new(Sessions::unchecked(&self.offices.port(office), setup))
+    }
+
+    fn begin_request(&mut self, caller: usize, work: Work) -> Verdict {
+        let accepts = if self.reads_by_lease { Accepts::Lease } else { Accepts::Quorum };
+        let work = match work {
+            Work::Command(it) => session::Work::Command(First(state::Command::Vault(it))),
+            Work::Query(it) => session::Work::Query(First(state::Query::Vault(it))),
         };
-        let (place, number) =
-            (nodes.iter().position(|it| *it == at), read_lease::unmarked(reply.number));
-        let Some((place, reply)) = place.zip(translate(reply, leader)) else { return Ok(()) };
+        let handle = self.callers.all[caller].handle.take();
+        let handle = handle.unwrap_or_else(|| self.new_handle(caller));
         let client = &mut self.callers.all[caller];
-        let came = client.process.hear(self.world.now, place as u8, number, reply);
-        self.came(caller, came)
+        client.handle = Some(Rc::clone(&handle));
+        let future = Box::pin(async move { handle.ask(work, accepts, None).await.map(|it| it.0) });
+        let until = self.world.now - self.skipped + client.timeout.as_micros();
+        client.request = Some(Request { future, until });
+        self.offices.wake(client.office, self.world.now);
+        self.poll_caller(caller)
     }
 
     /// Sends the request of a client, and checks the lease that it received.
@@ -158,25 +201,7 @@ impl Deployment {
                 format!("client {caller} holds {scope} while client {other:?} does")
             })?;
         }
-        let Some(attempt) = came.sent else { return Ok(()) };
-        let Attempt { node, attempt, what, work } = attempt;
-        let (group, to) =
-            (self.callers.all[caller].group, self.callers.all[caller].nodes[usize::from(node)]);
-        let ask = match (what, work) {
-            (What::Open { client }, _) => Ask::Submit(replica::Request::Open { client }),
-            (What::Command { client, sequence }, Some(Work::Command(command))) => {
-                let command = First(state::Command::Vault(command));
-                Ask::Submit(replica::Request::Command { client, sequence, command })
-            }
-            (What::Query, Some(Work::Query(query))) => {
-                Ask::Query(First(state::Query::Vault(query)))
-            }
-            _ => return Ok(()),
-        };
-        let is_by_lease = self.reads_by_lease && matches!(ask, Ask::Query(_));
-        let number = if is_by_lease { read_lease::marked(attempt) } else { attempt };
-        self.ask(Who::Client(caller), to, group, &Request { number, ask });
-        Ok(())
+        came.asked.map_or(Ok(()), |work| self.begin_request(caller, work))
     }
 
     fn ended_request(&mut self, caller: usize, outcome: &Outcome<Answer>) -> Verdict {
@@ -201,24 +226,19 @@ impl Deployment {
     }
 }
 
-/// The reply for the client's machine. `None` if it fits no request of a client.
-fn translate(reply: Reply, leader: Option<usize>) -> Option<client::Reply<Answer>> {
-    Some(match reply.body {
-        ReplyBody::Opened => client::Reply::Opened,
-        ReplyBody::Done(First(state::Response::Vault(response))) => {
-            client::Reply::Done(Answer::Response(response))
+/// What the handle has promised, in the words of the history.
+fn outcome_of(ended: Ended) -> Result<Outcome<Answer>, Violation> {
+    Ok(match ended {
+        Ok(Said::Response(First(state::Response::Vault(it)))) => {
+            Outcome::Done(Answer::Response(it))
         }
-        ReplyBody::Answer(First(state::Found::Vault(found))) => {
-            client::Reply::Done(Answer::Found(found))
+        Ok(Said::Answer(First(state::Found::Vault(it)))) => Outcome::Done(Answer::Found(it)),
+        Ok(other) => {
+            let what = format!("a client receives {other:?}, which fits none of its requests");
+            return Err(Violation { oracle: "N3", what });
         }
-        ReplyBody::Superseded => client::Reply::Superseded,
-        ReplyBody::NoSession => client::Reply::NoSession,
-        ReplyBody::NotLeader { .. } => {
-            client::Reply::NotLeader { leader: leader.map(|it| it as u8) }
-        }
-        ReplyBody::Busy(_) => client::Reply::Busy,
-        ReplyBody::Rejected(_) => client::Reply::Rejected,
-        ReplyBody::Unknown => client::Reply::Unknown,
-        _ => return None,
+        Err(Failure::NoAnswer { .. }) => Outcome::NotTaken,
+        Err(Failure::Refused(_)) => Outcome::Rejected,
+        Err(_) => Outcome::Unknown,
     })
 }

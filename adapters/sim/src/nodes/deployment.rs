@@ -15,6 +15,7 @@ use super::lifetime::Life;
 use super::lines::Lines;
 use super::node::Node;
 use super::notes::Notebook;
+use super::offices::Offices;
 use super::operator::Operator;
 use super::restores::Restores;
 use super::settings::Settings;
@@ -35,6 +36,8 @@ use std::sync::{Arc, Mutex};
 
 /// The number of the one timer of all clients that sign.
 const SIGNERS: usize = usize::MAX;
+/// That of all offices.
+const OFFICES: usize = SIGNERS - 1;
 
 /// Something that will happen.
 pub(super) enum Due {
@@ -60,6 +63,7 @@ pub(super) struct Deployment {
     pub(super) names: Arc<Mutex<super::names::NameServer>>,
     pub(super) lines: Lines,
     pub(super) callers: Callers,
+    pub(super) offices: Offices,
     pub(super) signers: Signers,
     pub(super) notebook: Notebook,
     pub(super) tenants: Tenants,
@@ -118,6 +122,7 @@ impl Deployment {
             names: Arc::default(),
             lines: Lines::new(),
             callers: Callers::default(),
+            offices: Offices::default(),
             signers: Signers::default(),
             notebook: Notebook::default(),
             tenants: Tenants::default(),
@@ -202,6 +207,7 @@ impl Deployment {
                 Next::Timer(Timer::Disk { .. }) => {}
                 Next::Timer(Timer::Member(at)) => self.turn(at)?,
                 Next::Timer(Timer::Client(SIGNERS)) => self.tick_signers()?,
+                Next::Timer(Timer::Client(OFFICES)) => self.turn_office()?,
                 Next::Timer(Timer::Client(caller)) => self.tick_caller(caller)?,
             }
         }
@@ -214,8 +220,11 @@ impl Deployment {
             Some((process.step_at.max(process.busy_until).max(it.frozen_until), Timer::Member(at)))
         });
         let (caller, tick_at) = self.callers.next;
-        let clients =
-            [(tick_at, Timer::Client(caller)), (self.signers.tick_at, Timer::Client(SIGNERS))];
+        let clients = [
+            (tick_at, Timer::Client(caller)),
+            (self.offices.step_at(), Timer::Client(OFFICES)),
+            (self.signers.tick_at, Timer::Client(SIGNERS)),
+        ];
         steps.chain(clients).min()
     }
 
@@ -224,6 +233,7 @@ impl Deployment {
         self.operate()?;
         self.change_directory();
         self.watch_idlers();
+        self.poll_callers()?;
         for caller in 0..self.callers.all.len() {
             let client = &self.callers.all[caller];
             if client.process.is_idle()

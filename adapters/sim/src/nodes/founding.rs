@@ -45,10 +45,11 @@ impl Deployment {
                 .collect(),
         };
         let round_trip = self.settings.conditions.client_link.latency.times(2);
-        let timeout = Span::micros(self.settings.election * 3 / 2).plus(round_trip);
+        let timeout = Span::micros(self.settings.election * 3 / 2).plus(round_trip).times(20);
         for (history, id) in clients {
-            let nodes = (first..self.nodes.len()).collect();
-            self.callers.add(history, id, nodes, (timeout, self.world.rng.draw()));
+            let seed = self.world.rng.draw();
+            self.offices.add(group, first..self.nodes.len(), seed);
+            self.callers.add(history, group, id, timeout, seed);
         }
         self.add_signers::<State>(first);
     }

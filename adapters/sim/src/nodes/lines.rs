@@ -1,4 +1,4 @@
-//! The connections of clients and of the operator. They carry the same frames as those of the shipped clients.
+//! The connections of the operator, and of the clients that have no [office](super::offices). They carry the same frames as those of the shipped clients.
 
 use super::coverage::ServerMark;
 use super::deployment::{Deployment, self_name};
@@ -28,7 +28,6 @@ pub(super) const FILES: usize = 32;
 /// Whose connection it is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Who {
-    Client(usize),
     Signer(usize),
     /// The client that accepts answers without a quorum.
     Counter,
@@ -227,7 +226,6 @@ impl Deployment {
         if self.lines.contains_key(&number) && (!is_open || self.write_line(number).is_err()) {
             self.hang_up(number);
             match who {
-                Who::Client(caller) => self.unreachable(caller, at)?,
                 Who::Operator | Who::Inquirer => self.operator.hear_nothing(),
                 Who::Console => self.console.has_lost_line = true,
                 _ => {}
@@ -243,7 +241,6 @@ impl Deployment {
             (Who::Inquirer, _) if heard.value() == Ok(Welcome::Full) => {}
             (Who::Inquirer, _) => self.inquired(heard.at, heard.value()?),
             (_, Kind::Hello) => heard.value::<Welcome>().map(drop)?,
-            (Who::Client(caller), _) => self.reply(caller, heard.at, heard.value()?)?,
             (Who::Console, _) => self.console.inbox.push_back(heard),
             (Who::Counter, _) => self.counted(heard.at, heard.value()?)?,
             (Who::Guest, _) => self.guest_hears(&heard)?,

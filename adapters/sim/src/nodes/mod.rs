@@ -11,7 +11,7 @@
 //! | N3 | the history of the registers is linearizable: no answered write is lost |
 //! | N4 | a node ends by itself only if its data folder or its configuration file is wrong, or its disk is full or fails; it takes no part with data that the others know to be older |
 //! | N5 | nodes understand each other, their disks work, and they pause between their steps |
-//! | N6 | after the faults have ended and the operator has replaced damaged nodes, every group works again |
+//! | N6 | each request of a client ends within its timeout; after the faults have ended and the operator has replaced damaged nodes, every group works again |
 //! | N7 | signed requests take effect in one order that fits their answers, and only a liar is accused |
 //! | N8 | a change that was answered without a quorum is merged, once |
 //! | N9 | of several restored nodes exactly one goes on; if they reach each other, no other one ever leads |
@@ -32,6 +32,8 @@ pub mod application;
 #[allow(dead_code, unused_imports, unreachable_pub, unfulfilled_lint_expectations)]
 mod application;
 mod caller;
+#[doc(hidden)]
+pub(crate) mod client_loop;
 mod console;
 mod counter;
 pub mod coverage;
@@ -54,6 +56,7 @@ mod lines;
 mod names;
 mod node;
 mod notes;
+mod offices;
 mod operator;
 mod platform;
 mod recovery;

@@ -1,6 +1,6 @@
 //! Simulated TCP. Bytes arrive late, in pieces and in order. A connection takes only so many that were not read.
 //!
-//! Across a partition nothing arrives, and nothing is lost: the sender tries again. A connection that a node has opened breaks after
+//! Across a partition nothing arrives, and nothing is lost: the sender tries again. A connection that a node or an office has opened breaks after
 //! [`SILENCE`], as with the settings of `Stream::configure`. A machine that loses power closes nothing, so the other end is reset only
 //! when it sends again.
 
@@ -46,7 +46,9 @@ impl End {
 pub(super) enum Owner {
     /// The process with this number.
     Node(u64, ConnectionId),
-    /// A client or the operator.
+    /// The [office](super::offices) with this number.
+    Office(usize, ConnectionId),
+    /// Another client, or the operator.
     Line,
 }
 
@@ -257,8 +259,10 @@ impl Deployment {
         let Some(connection) = self.connections.get_mut(&end.connection) else { return };
         let (own, other) = connection.both(end);
         own.owner = None;
-        let (last, asks) =
-            (own.written + 1, end.side == 1 && matches!(other.owner, Some(Owner::Node(..))));
+        let (last, asks) = (
+            own.written + 1,
+            end.side == 1 && matches!(other.owner, Some(Owner::Node(..) | Owner::Office(..))),
+        );
         if other.owner.is_none() {
             self.connections.remove(&end.connection);
         } else if has_lost_power || own.error.is_some() {
@@ -295,8 +299,11 @@ impl Deployment {
             }
             Packet::Answer(answer) => {
                 (own.is_open, own.error) = (answer.is_ok(), own.error.or(answer.err()));
-                if let Some(Owner::Node(process, id)) = own.owner {
-                    self.connected(process, id, answer.map(|()| local).map_err(Into::into));
+                let local = answer.map(|()| local).map_err(Into::into);
+                match own.owner {
+                    Some(Owner::Node(process, id)) => self.connected(process, id, local),
+                    Some(Owner::Office(office, id)) => self.offices.connected(office, id, local),
+                    Some(Owner::Line) | None => {}
                 }
                 self.wake(end)
             }
@@ -355,7 +362,10 @@ impl Deployment {
         }
         if is_cut {
             let silence = now - *own.stalled.get_or_insert(now);
-            if silence >= SILENCE && end.side == 0 && matches!(own.owner, Some(Owner::Node(..))) {
+            if silence >= SILENCE
+                && end.side == 0
+                && matches!(own.owner, Some(Owner::Node(..) | Owner::Office(..)))
+            {
                 self.marks.note(ServerMark::TimedOut);
                 return self.deliver(end, Packet::Break(ErrorKind::TimedOut));
             }
@@ -387,6 +397,7 @@ impl Deployment {
     fn wake(&mut self, end: End) -> Verdict {
         match self.connections.get(&end.connection).and_then(|it| it.sides[end.side].owner) {
             Some(Owner::Node(process, id)) => self.note_ready(process, id),
+            Some(Owner::Office(office, _)) => self.offices.wake(office, self.world.now),
             Some(Owner::Line) => return self.serve_line(end.connection),
             None => {}
         }

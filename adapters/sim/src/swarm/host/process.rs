@@ -79,7 +79,8 @@ pub struct Attempt {
 #[derive(Clone, Debug)]
 pub struct Process {
     number: u32,
-    client: Client<Work, Answer>,
+    /// `None` if its owner sends the requests.
+    client: Option<Client<Work, Answer>>,
     /// The holder of its lease.
     pub holder: Holder,
     /// The clocks of the client.
@@ -105,6 +106,8 @@ pub struct Process {
 pub struct Came {
     /// The request to send, if any.
     pub sent: Option<Attempt>,
+    /// The request that a client [without a session](Process::without_session) begins.
+    pub asked: Option<Work>,
     /// A lease that the client holds from now on: the scope, the time until which the client
     /// believes to hold it, and the latest time that would be safe if all wall clocks were equal.
     pub held: Option<(Name, Instant, Instant)>,
@@ -123,9 +126,15 @@ impl Process {
             give_up: timeout.times(20),
             backoff: timeout.divided(8).plus(Span::micros(1)),
         };
+        let client = Client::new(config).expect("nodes and timeouts are above zero");
+        Self { client: Some(client), ..Self::without_session(number, seed, margin) }
+    }
+
+    /// A client whose owner sends its requests, and tells it how they [end](Self::end).
+    pub fn without_session(number: u32, seed: u64, margin: holder::Config) -> Self {
         Self {
             number,
-            client: Client::new(config).expect("nodes and timeouts are above zero"),
+            client: None,
             holder: Holder::new(margin),
             clocks: Clocks::starting_at(seed % 1_000_000),
             scope: None,
@@ -146,7 +155,7 @@ impl Process {
 
     /// The time of the next tick, on the client's own clock.
     pub fn deadline(&self) -> Option<Instant> {
-        self.client.deadline().into_iter().chain(self.holder.deadline()).min()
+        self.client.iter().filter_map(Client::deadline).chain(self.holder.deadline()).min()
     }
 
     /// Starts an operation, if the client is idle and the operation is possible.
@@ -218,6 +227,7 @@ impl Process {
             Work::Query(_) => Kind::Query,
         };
         self.is_busy = true;
+        came.asked = self.client.is_none().then(|| work.clone());
         self.step(at, client::Input::Ask { work, kind }, came);
     }
 
@@ -243,19 +253,26 @@ impl Process {
         came
     }
 
+    /// The request of a client without a session has ended.
+    pub fn end(&mut self, at: u64, outcome: Outcome<Answer>) -> Came {
+        let mut came = Came::default();
+        self.ended(at, &outcome, &mut came);
+        Came { outcome: Some(outcome), ..came }
+    }
+
     fn step(&mut self, at: u64, input: client::Input<'_, Work, Answer>, came: &mut Came) {
         let mut out = Vec::new();
-        if self.client.step(self.clocks.show(at), input, &mut out).is_err() {
+        let now = self.clocks.show(at);
+        if self.client.as_mut().is_none_or(|it| it.step(now, input, &mut out).is_err()) {
             return;
         }
         for output in out {
             match output {
                 client::Output::Send { node, attempt, what } => {
-                    let work = self.client.work().cloned();
+                    let work = self.client.as_ref().and_then(Client::work).cloned();
                     came.sent = Some(Attempt { node, attempt, what, work });
                 }
                 client::Output::Done(outcome) => {
-                    self.is_busy = false;
                     self.ended(at, &outcome, came);
                     came.outcome = Some(outcome);
                 }
@@ -265,6 +282,7 @@ impl Process {
 
     /// Records the outcome of the request, and passes it to the lease holder.
     fn ended(&mut self, at: u64, outcome: &Outcome<Answer>, came: &mut Came) {
+        self.is_busy = false;
         if let Some(last) = self.history.last_mut().filter(|last| last.ended.is_none()) {
             last.ended = Some(at);
             let key = usize::from(last.key % 8);
