@@ -2,6 +2,7 @@
 
 mod any_input;
 mod application;
+mod clients;
 mod clock_steps;
 mod cluster;
 mod cluster_faults;

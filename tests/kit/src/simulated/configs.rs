@@ -37,7 +37,7 @@ fn council_address(id: u8) -> String {
 }
 
 /// The founders, the settings and the clients.
-fn group_of(plan: &Plan) -> GroupSetup {
+pub fn group_of(plan: &Plan) -> GroupSetup {
     let group = plan.group(&address, &council_address);
     match plan.kind {
         Kind::Raft | Kind::Cluster => group,

@@ -3,6 +3,7 @@
 //! A [`World`] runs the nodes of a [`Plan`](crate::Plan) on the thread of the test. Time passes only when the test says so. Node N
 //! listens on port 7000 + N, and a hybrid node also on 7100 + N.
 
+mod clients;
 mod cluster;
 mod computer;
 mod configs;
@@ -17,10 +18,11 @@ pub mod programs;
 mod wires;
 mod world;
 
+pub use clients::{Clients, Task};
 pub use computer::{Computer, State, Watched, short_log};
 pub use configs::{
     ANN, BOB, CLIENTS, FOLDER, Listed, OPERATOR, Parts, SHARED, address, config_listing, config_of,
-    group_listing, holder, port,
+    group_listing, group_of, holder, port,
 };
 pub use links::Links;
 pub use node::Node;

@@ -70,6 +70,8 @@ pub struct End {
     outgoing: Rc<RefCell<Way>>,
     /// How many bytes this end has read and written.
     pub moved: usize,
+    /// How often it has written.
+    pub writes: usize,
     /// Whether the stream at this end has found nothing to do.
     pub is_idle: bool,
     /// What changes each frame that is written, and the bytes that are no whole frame yet.
@@ -86,8 +88,14 @@ fn take_frame(bytes: &mut VecDeque<u8>) -> Option<Vec<u8>> {
 pub(super) fn pipe() -> (End, End) {
     let one = Rc::<RefCell<Way>>::default();
     let other = Rc::<RefCell<Way>>::default();
-    let end =
-        |incoming, outgoing| End { incoming, outgoing, moved: 0, is_idle: false, rewrite: None };
+    let end = |incoming, outgoing| End {
+        incoming,
+        outgoing,
+        moved: 0,
+        writes: 0,
+        is_idle: false,
+        rewrite: None,
+    };
     (end(Rc::clone(&one), Rc::clone(&other)), end(other, one))
 }
 
@@ -236,6 +244,7 @@ impl Write for End {
             None => way.waiting.as_mut().unwrap_or(&mut way.bytes).extend(bytes),
         }
         self.moved += count;
+        self.writes += 1;
         Ok(count)
     }
 
