@@ -174,8 +174,11 @@ fn the_runtimes_are_thin() {
         }
     }
     // A retry, a redirect and the sharing of a connection would need one of these.
-    let decisions = ["Asking", "Heard", "Next::", "Inbox", "frame::encode", "Span::secs", "Span::millis"];
-    for source in ["std", "tokio"].into_iter().flat_map(sources).filter(|it| it.module() == "client") {
+    let decisions =
+        ["Asking", "Heard", "Next::", "Inbox", "frame::encode", "Span::secs", "Span::millis"];
+    for source in
+        ["std", "tokio"].into_iter().flat_map(sources).filter(|it| it.module() == "client")
+    {
         let found = decisions.into_iter().find(|it| source.code.contains(it));
         assert_eq!(found, None, "{} decides what the client machine should", source.path);
     }

@@ -166,7 +166,12 @@ impl KnownGroup {
     /// The member that has this address for itself.
     pub(super) fn member_at(&self, address: &str) -> Option<NodeId> {
         let known = self.known();
-        known.reporter.iter().chain(&known.members).find(|it| it.address == address).map(|it| it.node)
+        known
+            .reporter
+            .iter()
+            .chain(&known.members)
+            .find(|it| it.address == address)
+            .map(|it| it.node)
     }
 
     /// Takes the configuration of a hybrid group in a generation that is proved.
