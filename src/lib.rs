@@ -119,7 +119,7 @@ pub mod __private {
     }
 
     #[cfg(feature = "alloc")]
-    pub use crate::replica::length::with_growing_log;
+    pub use crate::replica::length::{usual_entries, with_growing_log};
 
     pub mod council {
         pub use crate::council::member::*;

@@ -47,6 +47,12 @@ pub fn with_growing_log<S: StateMachine>(mut replica: Replica<S>) -> Replica<S> 
     replica
 }
 
+/// The entries up to which the log takes proposals at present. A snapshot is due at half of them.
+#[must_use]
+pub const fn usual_entries<S: StateMachine>(replica: &Replica<S>) -> usize {
+    replica.raft.usual_entries()
+}
+
 /// The first entry after which this replica has seen its state with rules 8.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Length {

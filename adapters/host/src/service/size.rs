@@ -150,7 +150,7 @@ pub(crate) fn is_refused_for_size<S: StateMachine>(
 ) -> bool {
     let raft = replica.raft();
     let used = raft.log().last().index.above(raft.log().start().index);
-    let has_room = used < raft.config().limits.entries as u64 / 4 * 3
+    let has_room = used < quorate::__private::usual_entries(replica) as u64 / 4 * 3
         && raft.snapshot().is_none_or(|it| (it.size as usize) < 2 * replica.state_limit());
     let is_short = || {
         postcard::serialize_with_flavor(command, Size::default()).is_ok_and(|it: usize| it <= SHORT)

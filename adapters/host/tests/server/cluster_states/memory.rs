@@ -6,7 +6,7 @@ use crate::writer::{Writer, short};
 use quorate::limits::Limits;
 use quorate_host::start::cluster::LIMITS;
 use quorate_host::wire::protocol::ReplyBody;
-use quorate_kit::shop::HAS_ENCODED;
+use quorate_kit::shop::{HAS_ENCODED, SAYS_WHAT_SHRINKS};
 use quorate_kit::simulated::{World, programs};
 use std::collections::BTreeSet;
 
@@ -43,6 +43,38 @@ fn the_log_grows_with_the_state_and_is_replayed_after_a_restart() {
     writer.world.restart_each(1..=3);
     writer.write(1, 1);
     writer.assert_reads_all(1);
+}
+
+#[test]
+fn a_follower_that_has_missed_the_growth_of_the_log_and_a_new_replica_have_room_for_it() {
+    let mut writer = in_memory(|it| it);
+    let absent = leader_of(&writer.world, 1) % 3 + 1;
+    writer.world.kill(absent);
+    (0..10).for_each(|_| assert!(writer.change(1, Some(8_000))));
+    writer.write(1, 3_300);
+    let leader = leader_of(&writer.world, 1);
+    writer.world.kill(leader);
+    writer.world.start(absent);
+    writer.write(1, 1);
+    writer.world.start(leader);
+    writer.world.start(4);
+    writer.world.pass(5_000);
+    let gone = (1..=3).find(|id| raft(&writer.world, *id, 1).is_some()).unwrap();
+    assert_eq!(writer.world.dismiss(gone), Some(ReplyBody::Leaving));
+    writer.world.pass(10_000);
+    let commit = |id| raft(&writer.world, id, 1).unwrap().commit();
+    assert_eq!(commit(4), commit(leader_of(&writer.world, 1)));
+    writer.assert_reads_all(1);
+}
+
+#[test]
+fn a_state_that_is_too_large_takes_short_commands_in_a_log_that_has_grown() {
+    let mut writer = in_memory(|it| Limits { snapshot: 74_900, ..it });
+    SAYS_WHAT_SHRINKS.set(false);
+    (0..8).for_each(|_| assert!(writer.change(1, Some(8_000))));
+    writer.write(1, 3_000);
+    assert!((0..100).any(|_| !writer.change(1, Some(8_000))));
+    assert!(writer.change(1, None));
 }
 
 #[test]
