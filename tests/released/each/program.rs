@@ -88,8 +88,8 @@ pub fn assert_going_on(name: &str, stored: &Stored, world: &mut World) {
         world.rules = policy;
         world.start_all();
         for (group, content) in groups(stored) {
-            // The groups of a cluster need no later rules.
-            let is_kept = policy == Policy::Keep || name.contains("many");
+            // The groups of a hybrid cluster need no later rules.
+            let is_kept = policy == Policy::Keep || name.contains("hybrid_many");
             let rules =
                 if is_kept { RELEASE.rules_of(content) } else { RulesNumber::NEWEST.number() };
             let what =

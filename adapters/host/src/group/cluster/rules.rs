@@ -23,6 +23,11 @@ use quorate::time::{Instant, Span};
 pub(super) const OF_A_MAP: RulesNumber =
     RulesNumber::new(super::map::RULES).expect("this program knows them");
 
+/// These rules change only the directory, and programs that know no later ones leave the groups at [`OF_A_MAP`]. So do all others, or they would
+/// raise groups while a node keeps its rules.
+const OF_THE_DIRECTORY: RulesNumber =
+    RulesNumber::new(super::refounding::RULES).expect("this program knows them");
+
 /// How many groups a node raises at once, and the pause before the next ones. Each raise wakes a group that may be idle.
 const AT_ONCE: usize = 64;
 const PAUSE: Span = Span::millis(20);
@@ -67,7 +72,8 @@ impl Raising {
 /// The number that the groups should have. A node with a map may have no replica of the directory, or one that is still receiving its log.
 pub(super) fn of_cluster<S: Service>(node: &Node<State<S>>, view: &View) -> Option<RulesNumber> {
     let of_directory = node.group(DIRECTORY).and_then(|it| it.state().rules_number());
-    view.membership().and(Some(OF_A_MAP)).max(of_directory)
+    let of_groups = of_directory.map(|it| if it == OF_THE_DIRECTORY { OF_A_MAP } else { it });
+    view.membership().and(Some(OF_A_MAP)).max(of_groups)
 }
 
 impl<S: Service> Driver<S> {
