@@ -41,8 +41,6 @@ struct Knowledge {
     identity: Option<u64>,
     /// The members in the last report.
     members: Vec<Listed>,
-    /// The node that gave that report, with the address that it has for itself.
-    reporter: Option<Listed>,
     /// The highest entry that a node has said to have.
     log_end: Option<Index>,
     /// Rises each time that the clients shall ask their nodes again.
@@ -149,7 +147,6 @@ impl KnownGroup {
         if report.identity.is_none() {
             return Ok(Admitted::ForNow);
         }
-        known.reporter = Some(report.me.clone());
         address.clone_into(&mut report.me.address);
         known.learn(report);
         Ok(Admitted::Member)
@@ -161,17 +158,6 @@ impl KnownGroup {
         let said = known.members.iter().map(|it| (it.node, it.address.clone()));
         let proved = known.proved.iter().flat_map(|it| present(&it.1));
         said.chain(proved.filter(|it| known.members.iter().all(|said| said.node != it.0))).collect()
-    }
-
-    /// The member that has this address for itself.
-    pub(super) fn member_at(&self, address: &str) -> Option<NodeId> {
-        let known = self.known();
-        known
-            .reporter
-            .iter()
-            .chain(&known.members)
-            .find(|it| it.address == address)
-            .map(|it| it.node)
     }
 
     /// Takes the configuration of a hybrid group in a generation that is proved.

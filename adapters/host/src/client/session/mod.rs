@@ -414,8 +414,6 @@ impl<S: Service> Asking<S> {
             }
             (ReplyBody::NotLeader { leader: Some((id, address)) }, _) => {
                 why = format!("says that node {id} leads");
-                // A group of a hybrid cluster numbers its seats, and not its nodes.
-                let id = self.known_group.member_at(&address).unwrap_or(id);
                 let leader = self.place_of(id, address, place);
                 self.note_referral(place, id, leader);
                 // After such a reply the machine asks the same node again.

@@ -87,21 +87,6 @@ fn groups_with_different_leaders_behind_a_balancer_share_one_connection_to_each(
     }
 }
 
-/// Its groups name their leaders by the numbers of seats, which are those of other nodes.
-#[test]
-fn any_node_of_a_hybrid_cluster_leads_a_client_to_the_leader_of_any_group() {
-    let world = &mut shops(HybridCluster);
-    world.create(1, 4);
-    world.pass(5_000);
-    let clients = &mut Clients::new(world, 0);
-    for group in (1..=4).map(GroupId::new) {
-        for id in 1..=4 {
-            let order = Handle::new(clients, &[address(id)], group).order(clients, 0..1);
-            succeed(clients, world, &order);
-        }
-    }
-}
-
 #[test]
 fn a_failover_opens_few_connections_however_many_sessions_are_new() {
     for is_given_all in [true, false] {
