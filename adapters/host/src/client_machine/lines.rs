@@ -6,6 +6,7 @@ use super::names::{Numeric, pass_over};
 use super::steps::Steps;
 use super::wires::Wires;
 use super::{AgentId, Party};
+use crate::client::session::Sought;
 use crate::server::io::{Report, Told};
 use crate::server::{ConnectionId, Output};
 use crate::sorted::{SortedMap, SortedSet};
@@ -51,7 +52,7 @@ pub(super) struct Wish<'a> {
     pub(super) group: GroupId,
     pub(super) sharing: Sharing,
     /// The node, if the address may lead to several.
-    pub(super) node: Option<NodeId>,
+    pub(super) node: Option<Sought>,
 }
 
 /// What a user of a line learns.
@@ -130,7 +131,7 @@ impl Line {
     fn leads_to(&self, now: Instant, wish: Wish<'_>) -> bool {
         let is_right = |open: &Open| {
             open.asked_at.is_none_or(|at| now.since(at) < PATIENCE)
-                && wish.node.is_none_or(|it| open.node == Some(it))
+                && wish.node.is_none_or(|it| open.node.is_some_and(|node| it.is(node)))
         };
         self.target.address == wish.address
             && match &self.state {
@@ -234,7 +235,12 @@ impl Lines {
             return id;
         };
         let address = &target.address.clone();
-        let wish = Wish { address, group: target.group, sharing: Sharing::All, node: open.node };
+        let wish = Wish {
+            address,
+            group: target.group,
+            sharing: Sharing::All,
+            node: open.node.map(Sought::Node),
+        };
         let is_twin = |it: &(&LineId, &mut Line)| {
             matches!(it.1.state, State::Open(_)) && it.1.has_room(wish) && it.1.leads_to(now, wish)
         };

@@ -7,17 +7,38 @@
 //! machine pauses before each such connection, and sessions share it.
 //!
 //! If only one address was given, the client stays there for [`TRIES`] attempts. Otherwise each of them would first wait for all addresses
-//! that cannot be reached.
+//! that cannot be reached. If the node there has known no leader for [`LEADERLESS`], it may be cut off from the others, and the client
+//! seeks any other node.
 
 use super::Asking;
 use super::nodes::Node;
 use crate::service::Service;
 use quorate::id::NodeId;
+use quorate::time::{Instant, Span};
 
 /// The pauses between so many attempts fill the usual timeout.
 const TRIES: u8 = 20;
 /// A random choice among five nodes misses the leader so often in a row for one attempt in six.
 const MISSES: u8 = 8;
+
+/// An election takes less time.
+const LEADERLESS: Span = Span::secs(1);
+
+/// Where a connection should lead.
+#[derive(Clone, Copy)]
+pub(crate) enum Sought {
+    Node(NodeId),
+    OtherThan(NodeId),
+}
+
+impl Sought {
+    pub(crate) fn is(self, node: NodeId) -> bool {
+        match self {
+            Self::Node(it) => it == node,
+            Self::OtherThan(it) => it != node,
+        }
+    }
+}
 
 /// A leader that a node has named.
 #[derive(Clone, Copy, Debug)]
@@ -32,7 +53,9 @@ struct Referral {
 pub(super) struct Search {
     last: Option<Referral>,
     /// The node to which the present attempt should go.
-    sought: Option<NodeId>,
+    sought: Option<Sought>,
+    /// Since when all replies have said that no leader is known.
+    leaderless_since: Option<Instant>,
     /// How many connections of that attempt have led elsewhere.
     misses: u8,
     /// Whether the client has ever sought a leader.
@@ -46,11 +69,16 @@ impl Search {
     pub(super) const fn begin(&mut self) {
         self.tries = 0;
     }
+
+    /// A node has replied.
+    pub(super) fn hear(&mut self, now: Instant, is_leaderless: bool) {
+        self.leaderless_since = self.leaderless_since.or(Some(now)).filter(|_| is_leaderless);
+    }
 }
 
 impl<S: Service> Asking<S> {
     /// The node to which the connection for [`Next::Send`](super::Next::Send) should lead, if its address may lead to several.
-    pub(crate) const fn sought(&self) -> Option<NodeId> {
+    pub(crate) const fn sought(&self) -> Option<Sought> {
         self.search.sought
     }
 
@@ -69,8 +97,13 @@ impl<S: Service> Asking<S> {
     }
 
     /// An attempt goes to the node at this place.
-    pub(super) fn seek_at(&mut self, place: u8) {
-        self.search.sought = self.dead_end().filter(|it| it.by == place).map(|it| it.leader);
+    pub(super) fn seek_at(&mut self, now: Instant, place: u8) {
+        let leader = self.dead_end().filter(|it| it.by == place).map(|it| Sought::Node(it.leader));
+        let is_only = self.given == 1 && place == 0;
+        let stuck =
+            self.search.leaderless_since.take_if(|at| is_only && now.since(*at) >= LEADERLESS);
+        let other = stuck.and(self.nodes.first()).and_then(|it| it.id).map(Sought::OtherThan);
+        self.search.sought = leader.or(other);
         self.search.last.take_if(|it| it.by == place);
         self.search.misses = 0;
         self.search.has_sought |= self.search.sought.is_some();
@@ -79,7 +112,7 @@ impl<S: Service> Asking<S> {
     /// A new connection has led to this node. Returns whether the attempt takes another one. Call it before [`reached`](Self::reached).
     pub(crate) fn misses_leader(&mut self, place: u8, id: NodeId) -> bool {
         let is_other = self.nodes.get(usize::from(place)).is_some_and(|it| it.id != Some(id));
-        let is_missed = self.search.sought.is_some_and(|it| it != id);
+        let is_missed = self.search.sought.is_some_and(|it| !it.is(id));
         let goes_on = is_other && is_missed && self.search.misses < MISSES;
         self.search.misses += u8::from(goes_on);
         goes_on

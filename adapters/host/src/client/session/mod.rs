@@ -14,6 +14,7 @@ mod nodes;
 mod pace;
 mod single;
 
+pub(crate) use balancer::Sought;
 pub(super) use failure::{CLOSED, SILENT};
 pub use failure::{Failure, Trouble, welcomed};
 pub use interface::{Heard, Next, ReplyOf, Said, SaidOf, Work, WorkOf};
@@ -280,6 +281,7 @@ impl<S: Service> Asking<S> {
     fn hear_group(&mut self, now: Now, node: u8, heard: Heard<ReplyOf<S>>) -> Next<SaidOf<S>> {
         let input = match heard {
             Heard::Reply(protocol::Reply { number, body }) => {
+                self.search.hear(now.mono, matches!(body, ReplyBody::NotLeader { leader: None }));
                 let attempt = self.numbers.attempt(read_lease::unmarked(number));
                 self.reply(node, body).map_or(Input::Tick, |reply| Input::Reply {
                     node,
@@ -345,7 +347,7 @@ impl<S: Service> Asking<S> {
 
     /// Lets the host send a frame.
     fn send(&mut self, now: Now, node: u8, frame: Vec<u8>, is_change: bool) -> Next<SaidOf<S>> {
-        self.seek_at(node);
+        self.seek_at(now.mono, node);
         if let Some(node) = self.nodes.get_mut(usize::from(node)) {
             crate::tls::note_cause(&mut node.why, Trouble::silence().text); // Replaced when it answers.
             self.sent = (now.mono, node.heard_at.take());

@@ -64,6 +64,23 @@ fn many_commands_behind_a_balancer_outlive_a_leader_and_leave_one_connection() {
 }
 
 #[test]
+fn a_client_behind_a_balancer_leaves_a_leader_that_is_cut_off_from_the_others() {
+    for seed in 0..12 {
+        let world = &mut shops(Raft);
+        let clients = &mut behind_balancer(world, seed);
+        let handle = Handle::new(clients, &[address(BALANCER)], GROUP);
+        let before = handle.order(clients, 0..4);
+        succeed(clients, world, &before);
+        let leader = world.leader();
+        world.cut(leader, (1..=3).filter(|it| *it != leader));
+        let after = handle.order(clients, 4..8);
+        succeed(clients, world, &after);
+        assert_eq!(clients.sockets(), 1, "seed {seed}");
+        assert_eq!(handle.orders(clients, world), Vec::from_iter(0..8), "seed {seed}");
+    }
+}
+
+#[test]
 fn groups_with_different_leaders_behind_a_balancer_share_one_connection_to_each() {
     for kind in [Cluster, HybridCluster] {
         let world = &mut shops(kind.founders(5));
