@@ -6,7 +6,7 @@
 use super::sockets::Sockets;
 use crate::workers::lock;
 use quorate::time::Now;
-use quorate_host::__private::client::{Call, ClientMachine, Port, Runner};
+use quorate_host::__private::client::{AgentId, Call, ClientMachine, Port, Runner};
 use quorate_host::clock::Clock;
 use quorate_host::server::{Input, Job, Output};
 use quorate_host::tls::Identity;
@@ -15,7 +15,7 @@ use std::os::unix::net::UnixStream;
 use std::panic::AssertUnwindSafe;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::Duration;
@@ -70,25 +70,6 @@ impl Wake for Waiter {
     }
 }
 
-impl Runner for Shared {
-    fn now(&self) -> Now {
-        self.clock.now()
-    }
-
-    fn identity(&self) -> Option<&Identity> {
-        self.identity.as_ref()
-    }
-
-    fn submit(&self, call: Call) {
-        let mut state = lock(&self.state);
-        state.calls.push(call);
-        let bell = state.bell.take();
-        drop(state);
-        // If the bell is full, it rings already.
-        bell.into_iter().for_each(|it| drop((&*it).write(&[0])));
-    }
-}
-
 /// A client machine for blocking callers. Its connections end with the last handle.
 #[derive(Clone)]
 pub(crate) struct EventLoop(Arc<Shared>);
@@ -97,6 +78,42 @@ impl fmt::Debug for EventLoop {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("EventLoop")
     }
+}
+
+impl Runner for EventLoop {
+    fn now(&self) -> Now {
+        self.0.clock.now()
+    }
+
+    fn identity(&self) -> Option<&Identity> {
+        self.0.identity.as_ref()
+    }
+
+    fn submit(&self, call: Call) {
+        let mut state = lock(&self.0.state);
+        state.calls.push(call);
+        ring(state);
+    }
+
+    /// No caller may follow, so the dropped handle takes the step that closes its connections.
+    fn release(&self, agent: AgentId) {
+        let mut state = lock(&self.0.state);
+        state.calls.push(Call::release(agent));
+        let running = state.idle.take();
+        ring(state);
+        if running.is_some() {
+            let mut turn = Turn { event_loop: self, running, waiter: None };
+            turn.running.iter_mut().for_each(|it| self.step(it));
+        }
+    }
+}
+
+/// Wakes the thread that runs the loop, if it sleeps.
+fn ring(mut state: MutexGuard<'_, State>) {
+    let bell = state.bell.take();
+    drop(state);
+    // If the bell is full, it rings already.
+    bell.into_iter().for_each(|it| drop((&*it).write(&[0])));
 }
 
 impl EventLoop {
@@ -125,7 +142,7 @@ impl EventLoop {
     }
 
     pub(crate) fn port(&self) -> Port {
-        Port::new(self.0.clone())
+        Port::new(Arc::new(self.clone()))
     }
 
     /// Waits for a future that waits only for this machine.
@@ -148,7 +165,7 @@ impl EventLoop {
             let mut state = lock(&self.0.state);
             if let Some(running) = state.idle.take() {
                 drop(state);
-                return self.run(running, |_| waiter.is_woken());
+                return self.run(running, Some(waiter));
             }
             queued.take().into_iter().for_each(|it| state.add(Arc::clone(it)));
             drop(state);
@@ -156,9 +173,10 @@ impl EventLoop {
         }
     }
 
-    /// Runs the loop until something is done, and hands it on.
-    fn run(&self, running: Box<Running>, is_done: impl Fn(&Running) -> bool) {
-        let mut turn = Turn { event_loop: self, running: Some(running) };
+    /// Runs the loop until this waiter is woken, or else until no node waits for the client. Then hands it on.
+    fn run(&self, running: Box<Running>, waiter: Option<&Waiter>) {
+        let is_done = |it: &Running| waiter.map_or(!it.is_awaited(), Waiter::is_woken);
+        let mut turn = Turn { event_loop: self, running: Some(running), waiter };
         while let Some(running) = turn.running.as_mut().filter(|it| !is_done(it)) {
             self.step(running);
         }
@@ -174,15 +192,15 @@ impl EventLoop {
             wait = wait.min(WITHOUT_BELL);
         }
         let mut before = lock(state);
-        if before.calls.is_empty() && inputs.is_empty() {
-            before.bell = bell;
-        } else {
-            // No request may be sent on a connection that has ended meanwhile, so the sockets are looked at anyway.
-            wait = Duration::ZERO;
-        }
+        let may_sleep = before.calls.is_empty() && inputs.is_empty();
+        before.bell = bell.filter(|_| may_sleep);
         drop(before);
-        sockets.wait(wait, inputs);
-        sockets.exchange(inputs);
+        if may_sleep {
+            sockets.wait(wait, inputs);
+            sockets.exchange(inputs);
+        } else {
+            sockets.catch_up(inputs);
+        }
         let mut after = lock(state);
         after.bell = None;
         mem::swap(&mut after.calls, calls);
@@ -202,7 +220,7 @@ impl EventLoop {
     /// Runs the loop while a node waits for this client, unless a caller does.
     fn finish(self) {
         let idle = lock(&self.0.state).idle.take();
-        idle.into_iter().for_each(|it| self.run(it, |it| !it.is_awaited()));
+        idle.into_iter().for_each(|it| self.run(it, None));
     }
 }
 
@@ -226,10 +244,12 @@ impl Running {
 struct Turn<'a> {
     event_loop: &'a EventLoop,
     running: Option<Box<Running>>,
+    waiter: Option<&'a Waiter>,
 }
 
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
+        self.waiter.into_iter().for_each(|it| it.is_woken.store(true, Ordering::Release));
         let shared = &self.event_loop.0;
         let is_awaited =
             shared.is_common && self.running.as_ref().is_some_and(|it| it.is_awaited());

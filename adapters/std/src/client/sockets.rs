@@ -14,6 +14,8 @@ use std::time::Duration;
 
 /// Not every system can wait for longer.
 const LONGEST: Duration = Duration::from_secs(3_600);
+/// How often the sockets are read to find out whether one has ended.
+const LOOKS: usize = 4;
 
 struct Connection {
     socket: Socket,
@@ -81,6 +83,19 @@ impl Sockets {
                 && let Some(outcome) = outcome(&it.socket.tcp)
             {
                 it.stream.connected(outcome, inputs);
+            }
+        }
+    }
+
+    /// Takes what has arrived, without waiting. A request must not be sent on a connection that has ended, and late replies may come before
+    /// that end.
+    pub(super) fn catch_up(&mut self, inputs: &mut Vec<Input>) {
+        for _ in 0..LOOKS {
+            let before = inputs.len();
+            self.wait(Duration::ZERO, inputs);
+            self.exchange(inputs);
+            if inputs.len() == before {
+                return;
             }
         }
     }

@@ -5,7 +5,7 @@ use quorate::client::broadcast::{Answer, Kind};
 use quorate::codec::Codec;
 use quorate::id::GroupId;
 use quorate::time::{Instant, Now};
-use quorate_host::__private::client::Relay;
+use quorate_host::__private::client::{Relay, Runner as _};
 use quorate_host::client::hybrid_cluster::{Client, Transport};
 use quorate_host::client::session::Failure;
 use quorate_host::service::Service;
@@ -30,7 +30,7 @@ impl Connections {
 
 impl<S: Service<Command: Codec>> Transport<S> for Connections {
     fn now(&self) -> Now {
-        self.event_loop.port().now()
+        self.event_loop.now()
     }
 
     fn exchange(&mut self, client: &mut Client<S>, until: Instant) {
@@ -57,7 +57,7 @@ pub(super) struct InGroup<S> {
 impl<S: Service<Command: Codec>> OneGroup for InGroup<S> {
     fn ask(&mut self, kind: Kind, asked: Vec<u8>) -> Option<Answer<Vec<u8>>> {
         let ticket = self.client.ask(
-            self.connections.event_loop.port().now(),
+            self.connections.event_loop.now(),
             self.group,
             (kind, asked),
             self.timeout.into(),
