@@ -3,6 +3,7 @@
 use super::dial::{Dial, Ending, Handshake, Opened, Progress, Target};
 use super::multiplex::{Multiplexer, Pending, Reply};
 use super::names::{Numeric, pass_over};
+use super::seats::Seat;
 use super::steps::Steps;
 use super::wires::Wires;
 use super::{AgentId, Party};
@@ -129,15 +130,13 @@ impl Line {
     }
 
     fn leads_to(&self, now: Instant, wish: Wish<'_>) -> bool {
-        let is_right = |open: &Open| {
-            open.asked_at.is_none_or(|at| now.since(at) < PATIENCE)
-                && wish.node.is_none_or(|it| open.node.is_some_and(|node| it.is(node)))
-        };
-        self.target.address == wish.address
-            && match &self.state {
-                State::Dials(_) => true,
-                State::Open(open) => is_right(open),
-            }
+        self.target.address == wish.address && self.suits(now, wish.node)
+    }
+
+    fn suits(&self, now: Instant, sought: Option<Sought>) -> bool {
+        let State::Open(open) = &self.state else { return true };
+        open.asked_at.is_none_or(|at| now.since(at) < PATIENCE)
+            && sought.is_none_or(|it| open.node.is_some_and(|node| it.is(node)))
     }
 
     fn has_room(&self, wish: Wish<'_>) -> bool {
@@ -253,8 +252,15 @@ impl Lines {
     }
 
     /// Whether a session may stay on its line for the next request.
-    pub(super) fn leads_to(&self, now: Instant, id: LineId, wish: Wish<'_>) -> bool {
-        self.all.get(&id).is_some_and(|it| it.leads_to(now, wish))
+    pub(super) fn suits(
+        &self,
+        now: Instant,
+        id: LineId,
+        address: Option<&str>,
+        sought: Option<Sought>,
+    ) -> bool {
+        let has_address = |line: &&Line| address.is_none_or(|it| it == line.target.address);
+        self.all.get(&id).filter(has_address).is_some_and(|it| it.suits(now, sought))
     }
 
     pub(super) fn readiness(&self, id: LineId) -> Readiness {
@@ -294,23 +300,20 @@ impl Lines {
         self.write(id, |open, _| open.unsent.extend_from_slice(frames));
     }
 
-    /// Sends the frames of a session. `sent` takes each request for which a shared line awaits the reply.
-    pub(super) fn request(
-        &mut self,
-        now: Instant,
-        id: LineId,
-        user: Party,
-        frames: &Frames,
-        sent: &mut VecDeque<Pending>,
-    ) {
-        self.write(id, |open, shared| {
+    /// Sends the frames of a session on its line.
+    pub(super) fn request(&mut self, now: Instant, user: Party, frames: &Frames, seat: &mut Seat) {
+        self.write(seat.line, |open, shared| {
             let Some(Shared { awaited, .. }) = shared else {
                 return open.unsent.extend_from_slice(&frames.0);
             };
             open.asked_at.get_or_insert(now);
-            // The session has encoded these frames, so none is refused.
-            let send = |(group, body)| awaited.request(group, body, user, &mut open.unsent).ok();
-            sent.extend(frames.iter().filter_map(send));
+            for (group, body) in frames.iter() {
+                // The session has encoded these frames, so none is refused.
+                let sent = awaited.request(group, body, user, &mut open.unsent).ok();
+                sent.and_then(|it| seat.note_sent(it))
+                    .into_iter()
+                    .for_each(|it| awaited.forget(it));
+            }
         });
     }
 

@@ -7,7 +7,7 @@
 //! | part | its job |
 //! |---|---|
 //! | `lines`, `dial`, `names`, `multiplex`, `wires` | opens connections, and lets sessions share them |
-//! | `pool`, `session`, `queue` | commands and reads in sessions |
+//! | `pool`, `session`, `seats`, `queue` | commands and reads in sessions |
 //! | `signed`, `signers`, `team`, `follower`, `cluster`, `link` | signed requests |
 //! | `conversation` | a connection on which one caller asks one node |
 //! | `port`, `promise` | how a call gets into the machine, and its outcome out of it |
@@ -31,6 +31,7 @@ mod port;
 mod procedures;
 mod promise;
 mod queue;
+mod seats;
 mod session;
 mod signed;
 mod signers;

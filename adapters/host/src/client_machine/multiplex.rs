@@ -128,7 +128,7 @@ mod tests {
 
     #[test]
     fn sessions_with_equal_numbers_get_their_own_replies() {
-        let it = &mut Multiplexer::default();
+        let it = &mut Multiplexer::new();
         let [a, b, c] = ['a', 'b', 'c'].map(|from| send(it, from, 7));
         it.forget(c.0);
         assert_eq!(
@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn ages_and_diagnostics_pass_unchanged() {
-        let (it, age) = (&mut Multiplexer::default(), Span::secs(5));
+        let (it, age) = (&mut Multiplexer::new(), Span::secs(5));
         let sent = send(it, 'a', accepting(9)).1;
         assert_eq!(reply(it, answered(sent, age)), Some(('a', answered(accepting(9), age))));
         let sent = ['b', 'c'].map(|from| send(it, from, IDENTITY).1);

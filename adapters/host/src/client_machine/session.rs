@@ -1,44 +1,25 @@
 //! One session with its lines. [`Asking`] decides which node gets a request, and how long to wait for it.
 
 use super::lines::{Event, LineId, Readiness, Sharing, Wish};
-use super::multiplex::{Pending, Reply};
+use super::multiplex::Reply;
 use super::names::pass_over;
+use super::seats::{Late, Seat, Seats};
 use super::steps::Steps;
 use super::{Io, Party};
 use crate::client::degraded::Aged;
 use crate::client::session::{Asking, Failure, Heard, Next, ReplyOf, SaidOf, Trouble};
 use crate::service::Service;
-use crate::sorted::SortedMap;
 use crate::wire::diagnostics::{IDENTITY, request_under};
 use crate::wire::frame::{self, Frames};
 use crate::wire::protocol;
 use quorate::time::Instant;
-use std::collections::VecDeque;
 use std::mem;
-
-/// How many of a session's last requests to a node can be answered. It has one under way; the others are earlier attempts.
-const REPLIES: usize = 16;
 
 /// `None` while the request goes on.
 pub(super) type Ended<S> = Option<Result<Aged<SaidOf<S>>, Failure>>;
 
 /// What the session has learned from its node. `None` while it waits.
 type Learned<S> = Option<Heard<ReplyOf<S>>>;
-
-/// A reply that has come while the session did not listen to its node.
-struct Late {
-    number: u64,
-    body: Vec<u8>,
-}
-
-/// A session's use of a line.
-struct Seat {
-    line: LineId,
-    /// Whether the session still has to learn which node it has reached.
-    is_new: bool,
-    sent: VecDeque<Pending>,
-    late: VecDeque<Late>,
-}
 
 enum Stage {
     Idle,
@@ -56,7 +37,7 @@ pub(super) struct Session<S: Service> {
     pub(super) asking: Asking<S>,
     party: Party,
     sharing: Sharing,
-    seats: SortedMap<u8, Seat>,
+    seats: Seats,
     stage: Stage,
     /// The node that the stage is about, and when the stage ends.
     node: u8,
@@ -65,7 +46,7 @@ pub(super) struct Session<S: Service> {
 
 impl<S: Service> Session<S> {
     pub(super) const fn new(asking: Asking<S>, party: Party, sharing: Sharing) -> Self {
-        let seats = SortedMap::new();
+        let seats = Seats::NONE;
         Self { asking, party, sharing, seats, stage: Stage::Idle, node: 0, until: Instant::ORIGIN }
     }
 
@@ -92,7 +73,7 @@ impl<S: Service> Session<S> {
     }
 
     pub(super) fn hear(&mut self, io: &mut Io, line: LineId, event: Event<'_>) -> Ended<S> {
-        let node = *self.seats.iter().find(|it| it.1.line == line)?.0;
+        let node = self.seats.iter().find(|it| it.line == line)?.node;
         let heard = match event {
             Event::Ready => self.resume(io, node)?,
             Event::Ended(ending) => self.lose(io, node, ending.trouble(self.asking.group()))?,
@@ -106,7 +87,7 @@ impl<S: Service> Session<S> {
     }
 
     pub(super) fn tick(&mut self, io: &mut Io) -> Ended<S> {
-        let seat = self.seats.get(&self.node);
+        let seat = self.seats.get(self.node);
         let heard = match self.stage {
             Stage::Idle => return None,
             _ if !io.is_due(self.until) => return None,
@@ -124,7 +105,7 @@ impl<S: Service> Session<S> {
 
     /// Leaves all lines.
     pub(super) fn close(mut self, io: &mut Io) {
-        while let Some(&node) = self.seats.keys().next() {
+        for node in Vec::from_iter(self.seats.iter().map(|it| it.node)) {
             self.leave(io, node);
         }
     }
@@ -137,8 +118,10 @@ impl<S: Service> Session<S> {
     /// Makes sure that the session has a line to its node.
     fn take_seat(&mut self, io: &mut Io) {
         let now = io.now.mono;
-        let fits = |it: &Seat| io.lines.leads_to(now, it.line, self.wish());
-        if !self.asking.doubts_connection() && self.seats.get(&self.node).is_some_and(fits) {
+        // A node that has shown its identity still has its address, so the usual request compares no text.
+        let address = self.asking.must_identify(self.node).then(|| self.asking.address(self.node));
+        let fits = |it: &Seat| io.lines.suits(now, it.line, address, self.asking.sought());
+        if !self.asking.doubts_connection() && self.seats.get(self.node).is_some_and(fits) {
             return;
         }
         self.leave(io, self.node);
@@ -147,8 +130,7 @@ impl<S: Service> Session<S> {
         }
         let (each, end) = self.asking.steps(self.node);
         let line = io.lines.join(now, self.party, self.wish(), Steps::new(each, end));
-        let seat = Seat { line, is_new: true, sent: VecDeque::new(), late: VecDeque::new() };
-        self.seats.insert(self.node, seat);
+        self.seats.add(Seat::new(self.node, line));
     }
 
     fn wish(&self) -> Wish<'_> {
@@ -161,14 +143,14 @@ impl<S: Service> Session<S> {
     }
 
     fn leave(&mut self, io: &mut Io, node: u8) {
-        let Some(Seat { line, sent, .. }) = self.seats.remove(&node) else { return };
-        sent.into_iter().for_each(|it| io.lines.forget(line, it));
-        io.lines.leave(line, self.party);
+        let Some(seat) = self.seats.remove(node) else { return };
+        seat.unanswered().for_each(|it| io.lines.forget(seat.line, it));
+        io.lines.leave(seat.line, self.party);
     }
 
     fn send(&mut self, io: &mut Io, request: Frames) -> Learned<S> {
         let now = io.now.mono;
-        let seat = self.seats.get_mut(&self.node)?;
+        let seat = self.seats.get_mut(self.node)?;
         let id = match io.lines.readiness(seat.line) {
             Readiness::Ready(id) => id,
             Readiness::Stuck => {
@@ -203,9 +185,8 @@ impl<S: Service> Session<S> {
     }
 
     fn write(&mut self, io: &mut Io, frames: &Frames) {
-        let Some(Seat { line, sent, .. }) = self.seats.get_mut(&self.node) else { return };
-        io.lines.request(io.now.mono, *line, self.party, frames, sent);
-        sent.drain(..sent.len().saturating_sub(REPLIES)).for_each(|it| io.lines.forget(*line, it));
+        let Some(seat) = self.seats.get_mut(self.node) else { return };
+        io.lines.request(io.now.mono, self.party, frames, seat);
     }
 
     fn wait(&mut self, io: &mut Io, stage: Stage, until: Instant) -> Learned<S> {
@@ -217,7 +198,7 @@ impl<S: Service> Session<S> {
 
     fn listen(&mut self, io: &mut Io) -> Learned<S> {
         self.wait(io, Stage::Listens, self.asking.deadline());
-        let Late { number, body } = self.seats.get_mut(&self.node)?.late.pop_front()?;
+        let Late { number, body } = self.seats.get_mut(self.node)?.late.pop_front()?;
         self.take_reply(io, self.node, Reply { to: None, number, body: &body })
     }
 
@@ -227,7 +208,7 @@ impl<S: Service> Session<S> {
         let request = (node == self.node).then(|| Frames(mem::take(&mut request.0)))?;
         if self.asking.sought().is_some() {
             let seat =
-                self.seats.get_mut(&node).filter(|it| it.is_new && self.sharing == Sharing::All);
+                self.seats.get_mut(node).filter(|it| it.is_new && self.sharing == Sharing::All);
             seat.into_iter()
                 .for_each(|it| it.line = io.lines.move_to_twin(io.now.mono, it.line, self.party));
         }
@@ -251,11 +232,10 @@ impl<S: Service> Session<S> {
 
     fn take_reply(&mut self, io: &mut Io, node: u8, reply: Reply<'_>) -> Learned<S> {
         let Reply { to, number, body } = reply;
-        let seat = self.seats.get_mut(&node)?;
-        seat.sent.retain(|it| Some(*it) != to);
+        let seat = self.seats.get_mut(node)?;
+        to.into_iter().for_each(|it| seat.note_answered(it));
         if node != self.node || matches!(self.stage, Stage::Idle | Stage::Waits(_)) {
-            seat.late.drain(..seat.late.len().saturating_sub(REPLIES - 1));
-            seat.late.push_back(Late { number, body: body.to_vec() });
+            seat.keep_late(Late { number, body: body.to_vec() });
             return None;
         }
         let body = match frame::decode(body) {

@@ -48,8 +48,8 @@ pub use file::read_file;
 pub use file::warn_if_shared;
 pub use guest::{Guest, Role};
 pub use identity::{Error, Identity, earliest_expiry};
+pub(crate) use reason::is_timeout;
 pub use reason::{MARK, explain, explain_handshake, is_mismatch, is_of_tls};
-pub(crate) use reason::{forget_cause, is_timeout, note_cause};
 pub use rustls;
 
 use crate::wire::generation::is_generation_of;

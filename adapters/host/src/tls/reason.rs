@@ -76,41 +76,7 @@ pub fn is_of_tls(error: &io::Error) -> bool {
     error.raw_os_error().is_none() && error.kind() == io::ErrorKind::InvalidData
 }
 
-/// Notes what a node did when it was asked. The last attempt of a request has little time, so its timeout does not replace a
-/// cause that names TLS.
-pub(crate) fn note_cause(why: &mut String, new: String) {
-    if !(is_timeout(&new) && why.contains("TLS")) {
-        *why = new;
-    }
-}
-
 /// Whether this is said of a node that has taken too long.
 pub(crate) fn is_timeout(why: &str) -> bool {
     ["did not answer", "timed out", "would block"].iter().any(|it| why.contains(it))
-}
-
-/// Lets the next request find the cause anew.
-pub(crate) fn forget_cause(why: &mut String) {
-    if why.contains("TLS") {
-        "was not asked".clone_into(why);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::client::session::Trouble;
-
-    #[test]
-    fn a_timeout_does_not_hide_a_mismatch() {
-        let text = |error: io::Error| Trouble::unreachable(&error).text;
-        let mismatch = text(explain_handshake(io::ErrorKind::UnexpectedEof.into()));
-        let mut why = mismatch.clone();
-        note_cause(&mut why, text(io::ErrorKind::TimedOut.into()));
-        note_cause(&mut why, text(io::ErrorKind::WouldBlock.into()));
-        note_cause(&mut why, Trouble::silence().text);
-        assert_eq!(why, mismatch);
-        note_cause(&mut why, "knows no leader".to_owned());
-        assert_eq!(why, "knows no leader");
-    }
 }

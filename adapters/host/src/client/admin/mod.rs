@@ -1,7 +1,7 @@
 //! Requests to a group about itself (its members, joining, leaving, who leads), without sockets. Asks one node after the
 //! other until one answers. If a node names the leader, asks the leader next.
 
-use super::session::{CLOSED, Failure, SILENT};
+use super::session::{CLOSED, Cause, Failure, SILENT};
 use crate::wire::introduction::Description;
 use crate::wire::protocol::{Ask, Member, ReplyBody, Request, no_node};
 use crate::wire::transfer::Transfer;
@@ -50,14 +50,14 @@ pub struct AdminRequest {
 struct Node {
     address: String,
     /// What happened when it was last asked, to follow its address in an error message.
-    why: String,
+    why: Cause,
     /// Whether it serves another group or another protocol, so that asking again is useless.
     is_misfit: bool,
 }
 
 impl Node {
     fn new(address: String) -> Self {
-        Self { address, why: "was not asked".to_owned(), is_misfit: false }
+        Self { address, why: Cause::not_asked(), is_misfit: false }
     }
 }
 
@@ -233,11 +233,11 @@ impl AdminRequest {
         };
         self.timeouts += usize::from(crate::tls::is_timeout(&why));
         if let Some(node) = self.nodes.get_mut(self.place) {
-            crate::tls::note_cause(&mut node.why, why);
+            node.why.note(why);
             node.is_misfit = is_misfit;
         }
         if self.nodes.iter().all(|node| node.is_misfit) {
-            let each: Vec<_> = self.nodes.iter().map(|node| node.why.as_str()).collect();
+            let each: Vec<_> = self.nodes.iter().map(|node| node.why.to_string()).collect();
             return self.end(Err(Failure::Refused(each.join("; "))));
         }
         self.pauses = next <= self.place || next >= self.given;
@@ -271,7 +271,7 @@ impl AdminRequest {
         if self.is_leaving || self.is_in_doubt == Some(true) {
             return Failure::Unknown { within };
         }
-        let nodes = self.nodes.iter().map(|node| (node.address.clone(), node.why.clone()));
+        let nodes = self.nodes.iter().map(|node| (node.address.clone(), node.why.to_string()));
         Failure::NoAnswer { within, nodes: nodes.collect() }
     }
 }

@@ -11,7 +11,7 @@
 //! 3. The request fails at once when each node has refused it without a quorum, or cannot be reached. After a refusal a silent
 //!    node gets one hasty attempt.
 
-use super::{ATTEMPT, Asking, Failure, Heard, Next, ReplyOf, Said, SaidOf, Work, WorkOf};
+use super::{ATTEMPT, Asking, Cause, Failure, Heard, Next, ReplyOf, Said, SaidOf, Work, WorkOf};
 use crate::service::Service;
 use crate::wire::connect::LOOKING;
 use crate::wire::degraded::{accepting, accepts, age_in};
@@ -238,10 +238,10 @@ impl<S: Service> Asking<S> {
     /// Records why a node has refused a detour, and whether it did so without a quorum.
     fn note_refusal(&mut self, node: u8, body: ReplyBody<S::Response, S::Answer>, is_alone: bool) {
         if let Some(it) = self.nodes.get_mut(usize::from(node)) {
-            it.why = match body {
+            it.why = Cause::of(match body {
                 ReplyBody::Busy(why) => format!("refuses: {why}"),
                 _ => "cannot answer without a quorum at present".to_owned(),
-            };
+            });
         }
         self.note_hope(node, !is_alone);
         self.accepting.iter_mut().for_each(|it| it.is_refused |= is_alone);

@@ -6,6 +6,7 @@
 
 mod anyway;
 mod balancer;
+mod cause;
 mod failure;
 mod interface;
 mod keyed;
@@ -15,6 +16,7 @@ mod pace;
 mod single;
 
 pub(crate) use balancer::Sought;
+pub(super) use cause::Cause;
 pub(super) use failure::{CLOSED, SILENT};
 pub use failure::{Failure, Trouble, welcomed};
 pub use interface::{Heard, Next, ReplyOf, Said, SaidOf, Work, WorkOf};
@@ -231,7 +233,7 @@ impl<S: Service> Asking<S> {
         (self.pace.timeouts, self.pace.end) = (0, Instant::ORIGIN);
         (self.accepting, self.age, self.is_by_lease) = (None, None, false);
         (self.was_crowded_out, self.is_command) = (None, matches!(next, Work::Command(_)));
-        self.nodes.iter_mut().for_each(|node| crate::tls::forget_cause(&mut node.why));
+        self.nodes.iter_mut().for_each(|node| node.why.forget_tls());
         if Span::from(self.timeout) == Span::ZERO {
             return Err(Failure::Refused("the timeout is zero; give a longer one".to_owned()));
         }
@@ -304,7 +306,7 @@ impl<S: Service> Asking<S> {
 
     fn note(&mut self, node: u8, trouble: Trouble) {
         if let Some(node) = self.nodes.get_mut(usize::from(node)) {
-            crate::tls::note_cause(&mut node.why, trouble.text);
+            node.why.note(trouble.text);
             node.is_misfit = trouble.is_lasting;
         }
     }
@@ -349,7 +351,7 @@ impl<S: Service> Asking<S> {
     fn send(&mut self, now: Now, node: u8, frame: Vec<u8>, is_change: bool) -> Next<SaidOf<S>> {
         self.seek_at(now.mono, node);
         if let Some(node) = self.nodes.get_mut(usize::from(node)) {
-            crate::tls::note_cause(&mut node.why, Trouble::silence().text); // Replaced when it answers.
+            node.why.await_answer();
             self.sent = (now.mono, node.heard_at.take());
         }
         if let Some(accepting) = &mut self.accepting {
@@ -449,7 +451,7 @@ impl<S: Service> Asking<S> {
             ) => return None,
         };
         if let Some(node) = self.nodes.get_mut(usize::from(place)) {
-            node.why = why;
+            node.why = Cause::of(why);
         }
         Some(reply)
     }
@@ -465,7 +467,7 @@ impl<S: Service> Asking<S> {
     }
 
     fn no_answer(&self, within: Duration) -> Failure {
-        let nodes = self.nodes.iter().map(|node| (node.address.clone(), node.why.clone()));
+        let nodes = self.nodes.iter().map(|node| (node.address.clone(), node.why.to_string()));
         let mut nodes: Vec<_> = nodes.collect();
         let foreign = self.nodes.iter().rposition(Node::is_foreign);
         if let Some((_, why)) = foreign.and_then(|place| nodes.get_mut(place)) {

@@ -3,7 +3,7 @@
 //! The host asks each node for its identity on a new connection, and waits for the answer before it sends a request. Later
 //! questions travel in front of a request and cost no round trip. Their answers keep the addresses of the members current.
 
-use super::{Admitted, Asking, Heard, KnownGroup, Trouble};
+use super::{Admitted, Asking, Cause, Heard, KnownGroup, Trouble};
 use crate::service::Service;
 use crate::service::application::shape::Interface;
 use crate::wire::diagnostics;
@@ -25,7 +25,7 @@ pub(super) struct Node {
     /// The node's number, once this node or another has told it.
     pub(super) id: Option<NodeId>,
     /// What happened when it was last asked.
-    pub(super) why: String,
+    pub(super) why: Cause,
     /// Whether it belongs to another group, so that asking again is useless.
     pub(super) is_misfit: bool,
     /// When it last replied. `None` if it has not replied to the last request that it was sent.
@@ -56,7 +56,7 @@ impl Node {
         Self {
             address,
             id,
-            why: "was not asked".to_owned(),
+            why: Cause::not_asked(),
             is_misfit: false,
             heard_at: None,
             is_slow: false,
