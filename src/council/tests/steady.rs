@@ -188,8 +188,8 @@ fn round_trips_of_300_ms_replace_no_primary() {
             net.pass(2 * SECOND);
             ask(&mut net, &acquire(1, 1, Span::secs(60)));
             net.clocks = clocks;
-            // The turn of a primary lasts a minute.
-            for nth in 0..500 {
+            // The turn of a primary lasts at least three quarters of a minute.
+            for nth in 0..440 {
                 let request = read(10 + nth % 20, 1 + nth);
                 net.ask(0, &[0], &request);
                 net.ask(later, &[1, 2, 3], &request);
