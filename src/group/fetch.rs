@@ -26,6 +26,8 @@ use crate::time::{Instant, Now, Span};
 
 /// The longest turn, in waits for an answer.
 const LONGEST_TURN: u64 = 256;
+/// Attempts with turns of up to so many waits can be [excused](Fetching::excuse_attempt). Each doubles the turns, so at most five are.
+const EXCUSED_TURN: u64 = 16;
 /// The longest wait for entries, in election timeouts.
 const LONGEST_WAIT: u64 = 4;
 /// The shortest turn of a member that keeps it.
@@ -162,7 +164,7 @@ struct Fetching {
     retry_at: Instant,
     /// The last entry of an opening in the log, before any member sent one. A restarted member does not know that it is certified.
     held: EntryId,
-    /// How often the member has begun.
+    /// How often the member has begun, apart from excused attempts.
     attempts: usize,
     /// The length of a turn, in waits for an answer.
     turn: u64,
@@ -191,8 +193,17 @@ impl Fetching {
         self.turn = self.turn.saturating_mul(2).min(LONGEST_TURN);
     }
 
+    /// Does not count an attempt that has brought entries until a turn brought none. Behind a narrow link the first turns are too short,
+    /// and the member would otherwise fetch again all that it has of the epoch. The bound is needed, because a lying leader may have filled
+    /// the log, so that no source can complete an attempt that trusts its commit.
+    const fn excuse_attempt(&mut self) {
+        if self.turn <= EXCUSED_TURN {
+            self.attempts = self.attempts.saturating_sub(1);
+        }
+    }
+
     /// The entry after which an attempt begins. The commit may be a liar's word, and so may the entries that a member was fetching
-    /// before a restart. So the first attempt trusts both, one with each member trusts the entries, and all later ones neither.
+    /// before a restart. So the first counted attempt trusts both, one with each member trusts the entries, and all later ones neither.
     fn last_likely_entry(
         &self,
         raft: &Raft,
@@ -352,7 +363,12 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         match self.fetcher.transfer() {
             Some(it) if now.mono < it.turn.ends => self.ask(now, it, out),
             Some(it) if it.after.index > it.turn.after => self.end_turn(now, it, out),
-            Some(it) => return self.begin_again(now, it.has_entries, out),
+            Some(it) => {
+                if it.has_entries {
+                    self.fetching(now).excuse_attempt();
+                }
+                return self.begin_again(now, it.has_entries, out);
+            }
             None => return self.install(now, out),
         }
         Ok(())

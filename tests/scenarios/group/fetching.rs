@@ -96,6 +96,42 @@ fn a_slow_liar_does_not_keep_a_member_behind() {
     assert_eq!(world.response(1, BOB, sequence), Some(4), "{:?}", world.modes());
 }
 
+/// Member 2 sends one entry in its turn, and the answers of the others come after theirs, as behind a narrow link.
+#[test]
+fn a_turn_that_is_too_short_does_not_make_a_member_fetch_what_it_has() {
+    let submit = |world: &mut World<Size>, count: u64| {
+        for _ in 0..count {
+            assert!(world.submit(2));
+            world.run(3);
+        }
+    };
+    let mut world = World::new(SERVER, Size::default).electing();
+    world.critical(ANN, 1);
+    world.run(1_000);
+    submit(&mut world, 50);
+    world.run(200);
+    leave_behind(&mut world);
+    submit(&mut world, 50);
+    let earliest = Rc::new(Cell::new(u64::MAX));
+    let seen = Rc::clone(&earliest);
+    world.rewrite = Box::new(move |from, packet| {
+        if let Packet::Segment(segment, entries) = packet {
+            seen.set(seen.get().min(segment.after.index.number()));
+            if from == 2 {
+                entries.truncate(1);
+                segment.count = 1;
+            }
+        }
+        true
+    });
+    (world.segment_delay[1], world.segment_delay[3]) = (200, 200);
+    world.segment_delay[2] = 100;
+    world.critical(ANN, 3);
+    world.run(5_000);
+    assert_eq!(world.modes()[0], Mode::Open);
+    assert!((50..100).contains(&earliest.get()), "{}", earliest.get());
+}
+
 /// Member 0 misses so many epochs, and returns while one more begins every 120 ms. Returns after how many milliseconds it takes
 /// part again.
 fn time_to_catch_up(world: &mut World<Size>, missed: u64) -> u64 {
