@@ -112,6 +112,7 @@ fn a_turn_that_is_too_short_does_not_make_a_member_fetch_what_it_has() {
     world.run(200);
     leave_behind(&mut world);
     submit(&mut world, 50);
+    let commit = world.groups[0].replica().raft().commit();
     let earliest = Rc::new(Cell::new(u64::MAX));
     let seen = Rc::clone(&earliest);
     world.rewrite = Box::new(move |from, packet| {
@@ -129,7 +130,7 @@ fn a_turn_that_is_too_short_does_not_make_a_member_fetch_what_it_has() {
     world.critical(ANN, 3);
     world.run(5_000);
     assert_eq!(world.modes()[0], Mode::Open);
-    assert!((50..100).contains(&earliest.get()), "{}", earliest.get());
+    assert_eq!(earliest.get(), commit.number());
 }
 
 /// Member 0 misses so many epochs, and returns while one more begins every 120 ms. Returns after how many milliseconds it takes
