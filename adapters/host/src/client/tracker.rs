@@ -172,7 +172,7 @@ impl Tracker {
 /// Remembers up to which entry a stream has said that its node has applied.
 #[derive(Debug)]
 pub struct Progress {
-    /// Takes the place of a [`Tracker`] for a member of a council.
+    /// Takes the place of a `Tracker` for a member of a council.
     pub monitor: Option<Monitor>,
     told: Option<u64>,
 }
