@@ -141,10 +141,11 @@ fn answers_of_seven(seed: u64) -> u64 {
     answers
 }
 
+/// One seed gives between 3 and 24 answers. These give 85 in all if the statuses do not yield to queues.
 #[test]
 fn statuses_leave_a_narrow_link_to_the_votes() {
-    let answers: u64 = (0..3).map(answers_of_seven).sum();
-    assert!(answers > 25, "{answers}");
+    let answers: u64 = (0..12).map(answers_of_seven).sum();
+    assert!(answers > 100, "{answers}");
 }
 
 /// A group whose messages were late and lost for a while, half a minute ago.
