@@ -148,6 +148,7 @@ impl Fetcher {
             sources: 0,
             best_rate: 0,
             has_seen_gap: false,
+            out_of_order: 0,
         }
     }
 }
@@ -240,6 +241,9 @@ struct Transfer {
     best_rate: u64,
     /// Whether the member has asked again for the entries after its last one, because later ones have come.
     has_seen_gap: bool,
+    /// How many entries have come before earlier ones in this turn. They count for the rate that the next source must match. Otherwise a correct
+    /// source whose answers overtake each other seems slow, and a slow liar keeps its turn. They keep no turn, because a liar can invent them.
+    out_of_order: u32,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -311,7 +315,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let timeout = self.fetching(now).retry.wait();
         let ends = now.mono.after(timeout.times(self.fetching(now).turn));
         let turn = Turn { began: now.mono, ends, after: transfer.after.index };
-        self.ask(now, Transfer { turn, is_continued: transfer.has_entries, ..transfer }, out);
+        let is_continued = transfer.has_entries;
+        self.ask(now, Transfer { turn, is_continued, out_of_order: 0, ..transfer }, out);
     }
 
     /// A turn has brought entries. Each change of the source wastes what is under way, and the next one begins slowly.
@@ -322,14 +327,16 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         out: &mut GroupOutbox<'_, X>,
     ) {
         let sources = self.decided.sources(self.me());
-        let entries = it.after.index.above(it.turn.after).saturating_mul(1_000);
-        let rate =
-            Span::secs(entries).divided(now.mono.since(it.turn.began).as_micros()).as_micros();
+        let entries = it.after.index.above(it.turn.after);
+        let micros = now.mono.since(it.turn.began).as_micros();
+        let rate_of = |count: u64| Span::secs(count.saturating_mul(1_000)).divided(micros);
+        let rate = rate_of(entries).as_micros();
         if it.sources < quorum::liars(sources.len().saturating_add(1)) || rate < it.best_rate / 2 {
+            let shown = rate_of(entries.saturating_add(it.out_of_order.into())).as_micros();
             let next = Transfer {
                 from: next_of(sources, it.from),
                 sources: it.sources.saturating_add(1),
-                best_rate: rate.max(it.best_rate.saturating_sub(it.best_rate / 8)),
+                best_rate: shown.max(it.best_rate.saturating_sub(it.best_rate / 8)),
                 ..it
             };
             return self.begin_turn(now, next, out);
@@ -338,7 +345,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let timeout = self.fetching(now).retry.wait();
         let ends = now.mono.after(timeout.times(self.fetching(now).turn.max(KEPT_TURN)));
         let turn = Turn { began: now.mono, ends, after: it.after.index };
-        let kept = Transfer { turn, is_continued: true, best_rate: rate.max(it.best_rate), ..it };
+        let best_rate = rate.max(it.best_rate);
+        let kept = Transfer { turn, is_continued: true, best_rate, out_of_order: 0, ..it };
         self.fetching(now).wait_for_entries(now, timeout, kept);
     }
 
@@ -419,11 +427,14 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
         let Some(transfer) = self.fetcher.transfer() else { return Ok(()) };
-        if from == transfer.from
-            && segment.after.index > transfer.after.index
-            && !transfer.has_seen_gap
-        {
-            self.ask(now, Transfer { has_seen_gap: true, ..transfer }, out);
+        if from == transfer.from && segment.after.index > transfer.after.index {
+            let count = u32::try_from(entries.len()).unwrap_or(u32::MAX);
+            let out_of_order = transfer.out_of_order.saturating_add(count);
+            let noted = Transfer { has_seen_gap: true, out_of_order, ..transfer };
+            self.fetching(now).transfer = Some(noted);
+            if !transfer.has_seen_gap {
+                self.ask(now, noted, out);
+            }
             return Ok(());
         }
         if from != transfer.from && segment.after == transfer.after && !transfer.has_entries {
