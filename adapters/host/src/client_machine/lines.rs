@@ -86,7 +86,7 @@ pub(super) struct Notice {
 pub(super) enum Readiness {
     /// Each step of its handshake has so long.
     Opens(Span),
-    /// Its socket takes no bytes. Whoever waits for that to end keeps the queue before the socket short.
+    /// Its socket takes no bytes. A caller that waits until the socket takes bytes again keeps the queue before it short.
     Stuck,
     /// This node has welcomed the client.
     Ready(Option<NodeId>),

@@ -1,7 +1,7 @@
 //! The loop around a client machine.
 //!
 //! It has no thread. One of the threads that wait for an outcome runs it for all, and hands it on when it has its own. So a lone caller wakes
-//! nobody. Only if a node waits for the client while no caller does, as in the middle of a handshake, a thread is started to finish that.
+//! no other thread. The client starts a thread only if a node waits for it while no caller does, as in the middle of a handshake.
 
 use super::sockets::Sockets;
 use crate::workers::lock;

@@ -25,7 +25,7 @@ use tokio::time::{Instant, sleep_until};
 const READS: usize = 64;
 
 /// A port whose calls go to a machine on the runtime of their caller. That machine starts with the first call there. So a handle can be
-/// made outside of a runtime, and does not wait for one that nobody drives.
+/// made outside of a runtime, and a call never waits for a runtime that no thread drives.
 pub(super) fn port(identity: Option<Identity>) -> Port {
     Port::new(Arc::new(Loops::new(identity, None)))
 }
