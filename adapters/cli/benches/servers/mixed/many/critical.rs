@@ -26,7 +26,9 @@ fn keep_busy(
     length: Duration,
 ) -> Outcomes {
     let command = custody::Command::Lease(clients::acquire().expect("the name is valid"));
-    let (begin, mut under_way, mut all) = (Instant::now(), BTreeMap::new(), Outcomes::default());
+    let begin = Instant::now();
+    let mut under_way = BTreeMap::new();
+    let mut all = Outcomes::default();
     let mut free =
         Vec::from_iter((0..groups * each).map(|it| GroupId::new(1 + (it / each) as u64)));
     while !(free.is_empty() && under_way.is_empty()) {
@@ -71,7 +73,10 @@ pub(super) async fn run(run: Run<'_>, groups: usize) -> Result<(), Failed> {
             .counts_in(GroupId::ZERO, ["signatures_made", "signatures_checked"])
             .map(|it| it.into_iter().flatten().sum::<u64>())
     };
-    let ([mut one, mut many, mut alone], mut signed) = (<[Cost; 3]>::default(), 0);
+    let mut one = Cost::default();
+    let mut many = Cost::default();
+    let mut alone = Cost::default();
+    let mut signed = 0;
     for _ in 0..run.slices {
         let before = signatures()?;
         one.add(nodes, async { keep_busy(client, [groups, 1], ROUNDS) }).await;
