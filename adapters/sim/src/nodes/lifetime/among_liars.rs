@@ -25,7 +25,7 @@ impl Deployment {
     /// It needs five nodes. With two more, the directory tolerates the loss of two.
     pub(super) fn lose_signed_groups(&mut self) -> Verdict {
         for _ in 0..2 {
-            let at = self.provide_node()?;
+            let at = self.provide_honest_node()?;
             self.insist("adding a spare node", &|it| it.add(at))?;
         }
         self.keep_crown()?;

@@ -3,7 +3,7 @@
 use crate::nodes::Kind;
 use crate::nodes::console::Ended;
 use crate::nodes::coverage::ServerMark;
-use crate::nodes::deployment::Deployment;
+use crate::nodes::deployment::{Deployment, self_name};
 use crate::nodes::files::{File, GROUP};
 use crate::nodes::node::{Damage, Node};
 use crate::nodes::platform::keys_of;
@@ -34,8 +34,17 @@ impl Deployment {
         node
     }
 
-    /// Sets up and starts a node that is no member yet. Returns its place.
+    /// Sets up and starts a node that is no member yet, and that may lie. Returns its place.
     pub(super) fn provide_node(&mut self) -> Result<usize, Violation> {
+        self.provide(true)
+    }
+
+    /// The same for an episode whose crashes are as many as the groups tolerate.
+    pub(super) fn provide_honest_node(&mut self) -> Result<usize, Violation> {
+        self.provide(false)
+    }
+
+    fn provide(&mut self, may_lie: bool) -> Result<usize, Violation> {
         let (settings, id) = (self.settings, self.life().last_id + 1);
         self.life().last_id = id;
         let (mut node, via) =
@@ -59,8 +68,11 @@ impl Deployment {
         if self.liar.is_some() && settings.kind == Kind::HybridCluster && !self.has_liar() {
             // A liar and a node that is switched off would be two faults.
             let all_run = self.members().len() == self.life().present.len();
-            self.nodes[at].lies = self.world.rng.below(8) == 0 && all_run;
-            self.liars.extend(self.nodes[at].lies.then_some(id));
+            if self.world.rng.below(8) == 0 && all_run && may_lie {
+                self.world.log(|| format!("{}, id {id}, lies", self_name(at)));
+                self.nodes[at].lies = true;
+                self.liars.extend([id]);
+            }
         }
         self.start(at).map(|()| at)
     }
