@@ -6,6 +6,8 @@
 //! - A turn has a fixed length, however slowly its member answers.
 //! - If a turn has brought entries, the next member goes on after them. Once `f + 1` members have had a turn, one that is at least half as
 //!   fast as the fastest of them keeps it.
+//! - Loss can spoil the turn of a correct member, and a slow liar then seems fast. So after 1, 4, 16 and so on kept turns, the members are
+//!   compared again. That begins with the attempt's first member, so that no member gets a turn that could newly stall or spoil the attempt.
 //! - If it has brought none, or the digest is wrong, the member begins again. Each attempt begins with another member, and when one
 //!   gives up entries after more than one turn, turns become twice as long. So in the end one correct member has the time to send everything.
 //!
@@ -30,8 +32,10 @@ const LONGEST_TURN: u64 = 256;
 const EXCUSED_TURN: u64 = 16;
 /// The longest wait for entries, in election timeouts.
 const LONGEST_WAIT: u64 = 4;
-/// The shortest turn of a member that keeps it.
+/// The shortest turn once a member has kept one.
 const KEPT_TURN: u64 = 4;
+/// By this factor grows the number of kept turns after which the members are compared again.
+const REVIEW: u32 = 4;
 
 /// A request for the entries up to the end of an opening.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -140,6 +144,7 @@ impl Fetcher {
         self.holders = self.holders.without(self.asked);
         Transfer {
             goal,
+            first: self.asked,
             from: self.asked,
             after,
             has_entries: false,
@@ -147,8 +152,9 @@ impl Fetcher {
             turn: Turn { began: now.mono, ends: now.mono, after: after.index },
             sources: 0,
             best_rate: 0,
+            kept: 0,
+            review_after: 1,
             has_seen_gap: false,
-            out_of_order: 0,
         }
     }
 }
@@ -190,6 +196,14 @@ impl Fetching {
         self.transfer = Some(transfer);
     }
 
+    /// The transfer with a turn that begins now.
+    fn with_new_turn(&self, now: Now, transfer: Transfer) -> Transfer {
+        let waits = if transfer.kept == 0 { self.turn } else { self.turn.max(KEPT_TURN) };
+        let ends = now.mono.after(self.retry.wait().times(waits));
+        let turn = Turn { began: now.mono, ends, after: transfer.after.index };
+        Transfer { turn, is_continued: transfer.has_entries, ..transfer }
+    }
+
     fn lengthen_turns(&mut self) {
         self.turn = self.turn.saturating_mul(2).min(LONGEST_TURN);
     }
@@ -228,7 +242,8 @@ impl Fetching {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 struct Transfer {
     goal: Point,
-    /// The member whose turn it is.
+    /// The member that had the first turn, and the one whose turn it is.
+    first: Slot,
     from: Slot,
     /// The last entry that the member has, and whether any was sent to it.
     after: EntryId,
@@ -239,11 +254,11 @@ struct Transfer {
     /// How many members have had a turn before this one, and about how many entries the fastest has sent in a thousand seconds.
     sources: usize,
     best_rate: u64,
+    /// How many turns have been kept, and after how many the members are compared again.
+    kept: u32,
+    review_after: u32,
     /// Whether the member has asked again for the entries after its last one, because later ones have come.
     has_seen_gap: bool,
-    /// How many entries have come before earlier ones in this turn. They count for the rate that the next source must match. Otherwise a correct
-    /// source whose answers overtake each other seems slow, and a slow liar keeps its turn. They keep no turn, because a liar can invent them.
-    out_of_order: u32,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -312,11 +327,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         transfer: Transfer,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        let timeout = self.fetching(now).retry.wait();
-        let ends = now.mono.after(timeout.times(self.fetching(now).turn));
-        let turn = Turn { began: now.mono, ends, after: transfer.after.index };
-        let is_continued = transfer.has_entries;
-        self.ask(now, Transfer { turn, is_continued, out_of_order: 0, ..transfer }, out);
+        let transfer = self.fetching(now).with_new_turn(now, transfer);
+        self.ask(now, transfer, out);
     }
 
     /// A turn has brought entries. Each change of the source wastes what is under way, and the next one begins slowly.
@@ -329,25 +341,27 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let sources = self.decided.sources(self.me());
         let entries = it.after.index.above(it.turn.after);
         let micros = now.mono.since(it.turn.began).as_micros();
-        let rate_of = |count: u64| Span::secs(count.saturating_mul(1_000)).divided(micros);
-        let rate = rate_of(entries).as_micros();
+        let rate = Span::secs(entries.saturating_mul(1_000)).divided(micros).as_micros();
         if it.sources < quorum::liars(sources.len().saturating_add(1)) || rate < it.best_rate / 2 {
-            let shown = rate_of(entries.saturating_add(it.out_of_order.into())).as_micros();
             let next = Transfer {
                 from: next_of(sources, it.from),
                 sources: it.sources.saturating_add(1),
-                best_rate: shown.max(it.best_rate.saturating_sub(it.best_rate / 8)),
+                best_rate: rate.max(it.best_rate.saturating_sub(it.best_rate / 8)),
                 ..it
             };
             return self.begin_turn(now, next, out);
         }
+        if it.kept >= it.review_after {
+            let review_after = it.review_after.saturating_mul(REVIEW);
+            let review = Transfer { from: it.first, sources: 0, review_after, ..it };
+            return self.begin_turn(now, review, out);
+        }
         // Another request now would tell the source of a loss. The turn has time for some later ones.
-        let timeout = self.fetching(now).retry.wait();
-        let ends = now.mono.after(timeout.times(self.fetching(now).turn.max(KEPT_TURN)));
-        let turn = Turn { began: now.mono, ends, after: it.after.index };
+        let kept = it.kept.saturating_add(1);
         let best_rate = rate.max(it.best_rate);
-        let kept = Transfer { turn, is_continued: true, best_rate, out_of_order: 0, ..it };
-        self.fetching(now).wait_for_entries(now, timeout, kept);
+        let fetching = self.fetching(now);
+        let transfer = fetching.with_new_turn(now, Transfer { kept, best_rate, ..it });
+        fetching.wait_for_entries(now, fetching.retry.wait(), transfer);
     }
 
     fn ask<X: Outbox<Output> + ?Sized>(
@@ -428,12 +442,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     ) -> Result<(), Refused> {
         let Some(transfer) = self.fetcher.transfer() else { return Ok(()) };
         if from == transfer.from && segment.after.index > transfer.after.index {
-            let count = u32::try_from(entries.len()).unwrap_or(u32::MAX);
-            let out_of_order = transfer.out_of_order.saturating_add(count);
-            let noted = Transfer { has_seen_gap: true, out_of_order, ..transfer };
-            self.fetching(now).transfer = Some(noted);
             if !transfer.has_seen_gap {
-                self.ask(now, noted, out);
+                self.ask(now, Transfer { has_seen_gap: true, ..transfer }, out);
             }
             return Ok(());
         }

@@ -96,6 +96,38 @@ fn a_slow_liar_does_not_keep_a_member_behind() {
     assert_eq!(world.response(1, BOB, sequence), Some(4), "{:?}", world.modes());
 }
 
+/// Member 2 is correct here, but all its answers except one entry are lost in its first turn. Member 3 sends one entry before each timeout.
+#[test]
+fn a_turn_that_loss_has_spoiled_does_not_leave_the_pace_to_a_slow_liar() {
+    let mut world = World::new(SERVER, Size::default).electing();
+    world.critical(ANN, 1);
+    world.run(1_000);
+    leave_behind(&mut world);
+    for _ in 0..250 {
+        assert!(world.submit(2));
+        world.run(3);
+    }
+    let answers = Rc::new(Cell::new([0; 4]));
+    let counted = Rc::clone(&answers);
+    world.rewrite = Box::new(move |from, packet| {
+        let Packet::Segment(segment, entries) = packet else { return true };
+        let mut count = counted.get();
+        count[from] += 1;
+        counted.set(count);
+        let is_spoiled = from == 2 && count[3] == 0;
+        if from == 3 || is_spoiled {
+            entries.truncate(1);
+            segment.count = 1;
+        }
+        !is_spoiled || count[2] == 1
+    });
+    world.segment_delay[3] = 140;
+    world.critical(ANN, 3);
+    world.run(2_000);
+    assert!(answers.get()[3] > 1, "the liar has not kept a turn");
+    assert_eq!(world.modes()[0], Mode::Open);
+}
+
 /// Member 2 sends one entry in its turn, and the answers of the others come after theirs, as behind a narrow link.
 #[test]
 fn a_turn_that_is_too_short_does_not_make_a_member_fetch_what_it_has() {
