@@ -205,6 +205,8 @@ impl ClientMachine {
         self.io.lines.tick(now.mono);
         self.deliver();
         self.ring_alarms();
+        // A node gives one round to the commands of a group that it reads together, so they must not lie between those of other groups.
+        calls.sort_by_key(|it| it.agent);
         calls.drain(..).for_each(|it| self.take(it));
         self.deliver();
         while let Some(agent) = self.touched.pop() {

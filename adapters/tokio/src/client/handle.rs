@@ -274,7 +274,11 @@ impl<S: Service> Handle<S> {
         left_in(&self.asker().run(leaving, self.pool.setup().group).await?)
     }
 
-    async fn ask(&self, work: WorkOf<S>, accepts: Accepts) -> Result<Aged<SaidOf<S>>, Failure> {
-        self.pool.ask(work, accepts, self.within).await
+    fn ask(
+        &self,
+        work: WorkOf<S>,
+        accepts: Accepts,
+    ) -> impl Future<Output = Result<Aged<SaidOf<S>>, Failure>> {
+        self.pool.ask(work, accepts, self.within)
     }
 }
