@@ -141,6 +141,7 @@ const REMOVAL: Shape = Shape {
 
 impl Group {
     /// The models that remove a voter, with its slot. n0 is the first leader.
+    #[doc(hidden)] // Only `quorate sim explore` lists them.
     pub const REMOVING: &[(&str, Shape, u8)] = &[
         ("raft-remove-leader", REMOVAL, 0),
         ("raft-remove-follower", REMOVAL, 1),
