@@ -1,5 +1,6 @@
 //! The manual, as documentation tests: `cargo test -p quorate-docs` compiles and runs every Rust example.
-//! `tests/pages.sh` runs the shell examples. `build.rs` adds the lines that only the tests need.
+//! `tests/pages.sh` runs the shell examples, and `tests/install.sh tutorial` the tutorial.
+//! `build.rs` adds the lines that only the tests need.
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -49,6 +50,8 @@ pub fn single_node(folder: &Path) -> std::io::Result<PathBuf> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     #[test]
     fn the_page_shows_all_that_the_second_release_declares() {
         let code = include_str!("../adapters/tokio/examples/upgrade/second.rs");
@@ -56,6 +59,27 @@ mod tests {
         assert!(
             include_str!("second-release.md").contains(declared) && declared.lines().count() <= 15
         );
+    }
+
+    #[test]
+    fn the_guarantees_have_a_row_for_each_exception_of_the_simulator() {
+        let source = include_str!("../src/member/sandbox/conditions/exception.rs");
+        let names = Vec::from_iter(source.split("Self::").skip(1).map(|it| it.split(' ').next()));
+        assert!(!names.is_empty());
+        for name in names.into_iter().flatten() {
+            assert!(include_str!("guarantees.md").contains(&format!("\n| `{name}` |")), "{name}");
+        }
+    }
+
+    #[test]
+    fn the_page_on_monitoring_lists_exactly_the_packaged_alerts() {
+        let rules = include_str!("../packaging/alerts.yml").lines();
+        let packaged =
+            BTreeSet::from_iter(rules.filter_map(|it| it.split("alert: Quorate").nth(1)));
+        let rows = include_str!("monitoring.md").lines();
+        let listed = rows.filter_map(|it| it.strip_prefix("| `Quorate")?.split('`').next());
+        assert!(!packaged.is_empty());
+        assert_eq!(BTreeSet::from_iter(listed), packaged);
     }
 
     #[test]

@@ -3,33 +3,68 @@
 //! Each protocol is a [`Machine`]: `step(now, input, outbox)` changes its state and says what your program must write, send and
 //! answer. The library has no IO, clock or thread. By default it has no third-party dependency. With the crate `heapless` it needs no allocator.
 //!
-//! To replicate a state machine on servers, begin with the crate `quorate-tokio` or `quorate-std`. They bring sockets, disks and
-//! clients. Use this crate alone on a microcontroller, or in an event loop with its own network and disk. Begin with [`member`]: a whole
-//! member of a group, with bytes in and bytes out.
+//! Quorate has three tiers, and this crate is the first:
+//!
+//! | tier | crate | take it for |
+//! |---|---|---|
+//! | 1. the core | `quorate` | your own event loop, a fuzzer, a microcontroller |
+//! | 2. a thin adapter | `quorate-member` | one [`Member`] in your program, with files, TCP and timers |
+//! | 3. the server | `quorate-tokio`, `quorate-std` | many groups, databases, metrics, and an operator's program |
+//!
+//! `docs/tutorial.md` in the repository builds a program on the first two.
+//!
+//! # A whole member
+//!
+//! Implement [`StateMachine`], and run it in a [`Member`]. That takes bytes and returns bytes, and keeps every safety rule itself.
+//! The module [`member`] has its configuration, its client, the duties of its host, and a whole loop.
 //!
 //! ```
-//! use quorate::member::{Input, Member, Output, Raft};
-//! use quorate::{Machine, Refused, id::NodeId, lease::Table, time::Now};
+//! use quorate::id::{GroupId, NodeId};
+//! use quorate::member::{Config, Input, Node, Output, Raft, Start};
+//! use quorate::{Machine, Member, lease::Table, time::Now};
 //!
-//! /// A frame has arrived. The host must store and send what this returns.
-//! fn receive(member: &mut Member<Raft<Table>>, now: Now, from: NodeId, bytes: &[u8]) -> Result<Vec<Output>, Refused> {
-//!     member.step_vec(now, Input::Frame { from, bytes })
-//! }
+//! let nodes = [1, 2, 3].map(NodeId::new);
+//! let config = Config::new(GroupId::new(7), nodes.map(Node::new)).with_explicit_founding();
+//! let state = Table::new(Default::default(), Default::default());
+//! let start = Start::new(&config, nodes[0], state, 0x5eed); // Draw a new number for each start.
+//! let mut member = Member::<Raft<_>>::recover(Now::mono(0), start, [&[], &[]])?; // Its two files are empty.
+//!
+//! // A new member first asks its host to store something.
+//! let outputs = member.step_vec(Now::mono(0), Input::Tick)?;
+//! assert!(outputs.iter().any(|it| matches!(it, Output::Sync(_))));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
+//!
+//! | for your state machine | use |
+//! |---|---|
+//! | an encoding of its commands and snapshots | [`codec`], [`impl_codec`] |
+//! | fields that change without a quorum | [`crdt`], [`group::Mergeable`] |
+//! | ready-made leases, or counters, texts and sets | [`lease`], [`data`] |
+//!
+//! # Single protocols
 //!
 //! The single machines are for hosts that want one protocol, or their own formats. The first page of each lists what its host must do.
+//! Each has a `Config`, an `Input` and an `Output` of its own, none of which a [`Member`] needs.
 //! `examples/` has a short program for Raft (`group`), PBFT (`view_change`), `membership`, and documents that merge (`reconcile`).
 //!
 //! | to | use |
 //! |---|---|
-//! | replicate a [`StateMachine`], and leave all safety rules to the library | [`member`] |
-//! | do so with Raft as a single machine | [`replica::Replica`] |
+//! | replicate a [`StateMachine`] with Raft | [`replica`], and [`client`] for its requests |
 //! | do the same among members that may lie, with PBFT | [`council`] |
 //! | have both protocols, and go on without a quorum | [`group`] |
+//! | only agree on an order, without payloads | [`raft`], [`pbft`] |
 //! | run many groups on one machine | [`node`] |
-//! | send requests to a group | [`client`] |
-//! | keep leases, or counters, texts and sets | [`lease`], [`data`] |
-//! | merge documents without any group | [`crdt`], [`reconcile`] |
+//! | detect failures, and gossip | [`membership`] |
+//! | merge documents without any group | [`reconcile`] |
+//!
+//! # Support
+//!
+//! | for | see |
+//! |---|---|
+//! | the contract of a step, and its events | [`machine`], [`event`] |
+//! | ids, time and random numbers | [`id`], [`time`], [`hlc`], [`rng`] |
+//! | capacities, and the variables `QUORATE_*` that choose them on a microcontroller | [`limits`], [`bounded`] |
+//! | quorums and feature versions | [`quorum`], [`rules`] |
 #![no_std]
 #![warn(clippy::pedantic)]
 #![allow(
@@ -93,6 +128,7 @@ mod unfit;
 
 pub use event::Event;
 pub use machine::{Machine, Outbox, Refused};
+pub use member::Member;
 pub use state_machine::{Position, StateMachine};
 
 /// The parts of a member that our servers share. They may change with any release.

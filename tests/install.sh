@@ -11,9 +11,11 @@
 #   examples  The commands of cargo there.
 #   git       The README's `cargo install --git` with a local URL.
 #   crates    `cargo install` of what `cargo package` packs.
-#   library   The README's example in a new crate: with the README's dependencies, from a git URL, and from the packed crates.
+#   library   The README's example in a new crate, with the README's dependencies.
+#   sources   The same example with dependencies from a git URL, and from the packed crates.
+#   tutorial  Both parts of the tutorial, in a new crate with the dependencies that it prints.
 #
-# The last three parts build without optimisation, in one folder, so that they share the third-party crates. No part installs into
+# The last five parts build without optimisation, in one folder, so that they share the third-party crates. No part installs into
 # the user's own folder of programs. The README's `cargo test --workspace` is a step of `.ci/run`.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -61,7 +63,7 @@ works() { # A simulated group has no timeouts that an unoptimised program on a b
 
 unoptimised() {
     export CARGO_TARGET_DIR=$target/unoptimised CARGO_INCREMENTAL=0
-    export CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_DEBUG=0
+    export CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_DEBUG=0 CARGO_PROFILE_DEV_DEBUG=0
 }
 
 copy() { # copy FOLDER: the tracked files as they are now, which a clone has after the next commit
@@ -158,37 +160,46 @@ part_crates() {
     works
 }
 
+store() { # store NAME DEPENDENCIES: runs the README's example twice in a new crate
+    cd "$home"
+    cargo new --quiet --vcs none "$1"
+    cd "$1"
+    echo "$2" >>Cargo.toml
+    block Example rust,no_run >src/main.rs
+    run "cargo run --quiet -- found"
+    [ "$(cat "$home/printed")" = 'None became Some("open")' ] || fail "the README's example has not stored its key"
+    run "cargo run --quiet"
+    [ "$(cat "$home/printed")" = 'Some("open") became Some("open")' ] || fail "the README's example has not kept its key"
+}
+
 part_library() {
-    local crate way dependencies
     [ "$(block Example rust,no_run | wc -l)" -le 50 ] || fail "the README's example has more than 50 lines"
     commit_copy
     ln -s "$repository" "$home/quorate"
+    unoptimised
+    store store-path "$(block Example toml | tail -n +2)"
+}
+
+part_sources() {
+    local crate
+    commit_copy
     CARGO_TARGET_DIR=$home/packed cargo package --quiet -p quorate -p quorate-member --locked --no-verify --allow-dirty
     for crate in quorate quorate-member; do
         mkdir "$home/packed/$crate"
         tar -xzf "$home"/packed/package/$crate-[0-9]*.crate -C "$home/packed/$crate" --strip-components 1
     done
     unoptimised
-    for way in path git packed; do
-        cd "$home"
-        cargo new --quiet --vcs none "store-$way"
-        cd "store-$way"
-        case $way in
-        path) dependencies=$(block Example toml | tail -n +2) ;;
-        git) dependencies=$(printf '%s = { git = "file://%s" }\n' quorate "$home/$repository" quorate-member "$home/$repository") ;;
-        packed) dependencies=$(printf '%s\n' quorate{,-member}' = "*"' '[patch.crates-io]' \
-            'quorate = { path = "../packed/quorate" }' 'quorate-member = { path = "../packed/quorate-member" }') ;;
-        esac
-        echo "$dependencies" >>Cargo.toml
-        block Example rust,no_run >src/main.rs
-        run "cargo run --quiet -- found"
-        [ "$(cat "$home/printed")" = 'None became Some("open")' ] || fail "the README's example has not stored its key"
-        run "cargo run --quiet"
-        [ "$(cat "$home/printed")" = 'Some("open") became Some("open")' ] || fail "the README's example has not kept its key"
-    done
+    store store-git "$(printf '%s = { git = "file://%s" }\n' quorate "$home/$repository" quorate-member "$home/$repository")"
+    store store-packed "$(printf '%s\n' quorate{,-member}' = "*"' '[patch.crates-io]' \
+        'quorate = { path = "../packed/quorate" }' 'quorate-member = { path = "../packed/quorate-member" }')"
 }
 
-[ $# -gt 0 ] || set -- first program demo more examples git crates library
+part_tutorial() {
+    unoptimised
+    tests/guide.sh docs/tutorial.md docs/tutorial-loop.md
+}
+
+[ $# -gt 0 ] || set -- first program demo more examples git crates library sources tutorial
 for part; do
     declare -F "part_$part" >/dev/null || fail "there is no part \`$part\`; the first lines of this script list them"
 done

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Fails if a tracked page has a dead relative link or names a source file that does not exist, or if a tracked file names a place
-where Quorate is not published.
+"""Fails if a tracked page has a dead relative link or names a source file that does not exist, if a guide sends its reader into the
+source or the tests, or if a tracked file names a place where Quorate is not published.
 
 Ends with `links: ok`. Uses no network.
 """
@@ -23,6 +23,15 @@ UNPUBLISHED = [
 ]
 LINK = re.compile(r"\]\(<?([^)\s>]+)|^\[[^]]+\]: +(\S+)|\b(?:src|href)=\"([^\"]+)\"")
 SOURCE = re.compile(r"`((?:[\w.-]+/)+[\w-]+\.rs|(?:[\w-]+/)*(?:src|tests|adapters)/[\w./-]+)`")
+
+# These pages of the manual may link to the source: for an exact layout, for the method of a figure, or for a firmware to copy.
+REFERENCES = {"formats.md", "performance.md", "comparison.md", "boards.md"}
+
+
+def is_for_contributors(page, target):
+    is_guide = page.parent == ROOT / "docs" and page.name not in REFERENCES
+    folders = set(target.relative_to(ROOT).parts)
+    return is_guide and bool(folders & {"src", "tests"}) and "examples" not in folders
 
 
 def prose(page):
@@ -52,13 +61,16 @@ def dead_links(page, tracked):
                 yield number, f"{link} leads to no tracked file"
             elif anchor and target.suffix == ".md" and anchor not in anchors(target):
                 yield number, f"{link} leads to no heading"
+            elif is_for_contributors(page, target):
+                yield number, f"{link} leads into the source or the tests; state the fact in the guide, or name the page of `cargo doc`"
 
 
 def missing_sources(page, tracked):
-    """A page may name a source file or folder by the end of its path."""
+    """A page may name a source file or folder by the end of its path, and a file that it lets its reader write."""
+    written = re.findall(r"^<!-- (\S+) -->$", page.read_text(), re.MULTILINE)
     for number, line in prose(page):
         for name in SOURCE.findall(line):
-            if "/target" not in name and not any(str(path).endswith(f"/{name.rstrip('/')}") for path in tracked):
+            if "/target" not in name and name not in written and not any(str(path).endswith(f"/{name.rstrip('/')}") for path in tracked):
                 yield number, f"{name} is no tracked file"
 
 

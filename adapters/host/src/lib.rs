@@ -1,5 +1,7 @@
 //! A Quorate node without its sockets, threads and clock.
 //!
+//! This is the server: the third of Quorate's three tiers, after the core `quorate` and the thin adapter `quorate-member`.
+//!
 //! To run a node, begin with the crate `quorate-tokio` or `quorate-std`. Both export what they need of this crate. Use this one to write
 //! a runtime of your own, or a state machine that depends on no runtime:
 //!

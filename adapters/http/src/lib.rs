@@ -1,5 +1,7 @@
 //! Leases, data, health and metrics of a group over HTTP, for clients in any language.
 //!
+//! This crate belongs to the server, the third of Quorate's three tiers. It does not reach the members of `quorate` or `quorate-member`.
+//!
 //! ```text
 //! curl -X PUT localhost:8001/v1/leases/db -d '{"holder": "ann", "duration_ms": 10000}'
 //! ```

@@ -1,5 +1,8 @@
 //! Runs a [`Member`](quorate::member::Member) of a Quorate group, and its client, with files, TCP and timers. It has no rule of a protocol.
 //!
+//! This is the second of Quorate's three tiers: a thin adapter around the core, `quorate`. It has no clusters, databases or metrics.
+//! The third tier has those: the server of `quorate-tokio` and `quorate-std`.
+//!
 //! | you want to | use |
 //! |---|---|
 //! | start a member | [`Builder`], with [`Files`] and [`Tcp`] |

@@ -1,5 +1,8 @@
 //! Replicates a state machine of your own on threads, with a handle that blocks.
 //!
+//! This crate runs the server, which is the third of Quorate's three tiers. The first is the core, `quorate`. The second is the thin
+//! adapter `quorate-member`, which is enough for one group without databases or metrics.
+//!
 //! 1. Implement [`Application`] for your state.
 //! 2. Describe the group with [`GroupSetup`], or read a file with [`ServerConfig::load`].
 //! 3. Pass [`Builder::application`] to [`Node::run`].
