@@ -33,6 +33,8 @@ mod keys;
 mod lease;
 mod log;
 mod members;
+#[cfg(target_os = "linux")]
+mod memory;
 mod merge;
 mod names;
 mod node;

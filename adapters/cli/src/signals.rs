@@ -28,10 +28,10 @@ pub(crate) fn is_stopped() -> bool {
     STOPPED.lock().is_ok_and(|it| it.as_ref().is_some_and(|stopped| *stopped.borrow()))
 }
 
-/// Installs the signal handlers, and starts the thread that waits for a signal.
+/// Installs the signal handlers, and starts the thread that waits for a signal. That thread also returns free memory.
 fn watch_signals() -> io::Result<watch::Receiver<bool>> {
     use tokio::signal::unix::{SignalKind, signal};
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let entered = runtime.enter();
     let (mut end, mut interrupt) =
         (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
@@ -39,6 +39,8 @@ fn watch_signals() -> io::Result<watch::Receiver<bool>> {
     drop(signal(SignalKind::hangup())?);
     drop(entered);
     let (stop, stopped) = watch::channel(false);
+    #[cfg(target_os = "linux")]
+    runtime.spawn(crate::memory::give_back());
     let wait = async move {
         select! {
             _ = end.recv() => {}
