@@ -465,7 +465,7 @@ impl Groups {
             self.gate.note(group, false);
             return Ok(());
         };
-        if replica.site().is_some_and(|it| it.placement.seats.len() >= RAISES_AT) {
+        if replica.has_used_seats(RAISES_AT) {
             replica.member_mut().into_iter().for_each(|it| it.raise_rules(io.now, self.rules));
         }
         replica.turn(io, out, how)?;

@@ -74,6 +74,7 @@ pub(super) struct Replica {
     group: GroupId,
     recipe: Arc<dyn Recipe>,
     origin: Origin,
+    seating: Seating,
     store: Store,
     stage: Stage,
     pub(super) clearance: Clearance,
@@ -95,6 +96,27 @@ pub(super) struct Replica {
     promised: u64,
     unsaid: Vec<(u32, Said<Encoded>)>,
     failure: Option<Stopped>,
+}
+
+/// What each turn needs of the origin. Among thousands of groups the origin itself is in no cache.
+struct Seating {
+    /// The node at each slot.
+    nodes: [Option<Slot>; Members::MOST],
+    /// The newest generation that the directory has planned. `None` for the directory itself.
+    planned: Option<u32>,
+}
+
+impl Seating {
+    fn of(origin: &Origin) -> Self {
+        let slots = std::array::from_fn(|at| Slot::new(at as u8));
+        match origin {
+            Origin::File { .. } => Self { nodes: slots.map(Some), planned: None },
+            Origin::Directory(site) => Self {
+                nodes: slots.map(|it| site.placement.node_at(it)),
+                planned: Some(site.newest()),
+            },
+        }
+    }
 }
 
 fn stopped(error: &StartError) -> Stopped {
@@ -119,6 +141,7 @@ impl Replica {
         let mut it = Self {
             group,
             recipe,
+            seating: Seating::of(&origin),
             origin,
             store,
             stage: Stage::Recalls,
@@ -164,7 +187,9 @@ impl Replica {
     /// Follows a change of the directory.
     pub(super) fn relocate(&mut self, site: Site) {
         self.member_mut().into_iter().for_each(|it| it.reconfigure(&site.config, &site.names));
-        (self.origin, self.seeking) = (Origin::Directory(Box::new(site)), None);
+        self.origin = Origin::Directory(Box::new(site));
+        self.seating = Seating::of(&self.origin);
+        self.seeking = None;
     }
 
     pub(super) fn member(&self) -> Option<&dyn AnyMember> {
@@ -259,7 +284,12 @@ impl Replica {
     }
 
     fn node_at(&self, slot: Slot) -> Option<Slot> {
-        self.site().map_or(Some(slot), |it| it.placement.node_at(slot))
+        *self.seating.nodes.get(slot.position())?
+    }
+
+    /// Whether the directory has given so many slots of the group to nodes.
+    pub(super) fn has_used_seats(&self, count: usize) -> bool {
+        self.seating.planned.is_some() && self.seating.nodes.iter().take(count).all(Option::is_some)
     }
 
     fn other_nodes(&self) -> Members {
@@ -353,13 +383,13 @@ impl Replica {
             it.timeouts += 1;
             self.hear_answer(io, out, None);
         }
-        let Origin::Directory(site) = &self.origin else { return };
         // One that has not started must do so first: the end of its council may need it.
-        if self.generation >= Some(site.newest())
+        if self.generation >= self.seating.planned
             || !(self.generation.is_none() || matches!(self.stage, Stage::Runs(_)))
         {
             return self.seeking = None;
         }
+        let Origin::Directory(site) = &self.origin else { return };
         let it = self.seeking.get_or_insert_with(|| {
             let search = Search::beginning_at(&site.asked(), self.generation, out.own.rng.draw());
             Box::new(Seeking {
