@@ -1,10 +1,13 @@
 //! The sessions of one handle: what they write, and what becomes of requests that wait, are dropped or panic.
 
 use super::{Count, FATAL, Handle, Query, shops, succeed};
+use quorate_host::__private::client::Sessions;
 use quorate_host::client::session::Failure;
 use quorate_kit::Kind::Raft;
 use quorate_kit::shop::Command;
 use quorate_kit::simulated::{Clients, GROUP, World, address};
+use std::ops::Range;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,6 +31,25 @@ fn the_commands_of_one_step_are_written_in_one_piece() {
     let all = handle.order(clients, 0..COMMANDS);
     succeed(clients, world, &all);
     assert_eq!((clients.writes() - before, clients.accepted), (1, 1));
+}
+
+/// The response to an order counts the orders so far.
+#[test]
+fn the_commands_of_each_handle_are_written_together() {
+    let mut world = shops(Raft.founders(1));
+    let mut clients = Clients::new(&world, 0);
+    let first = Handle::new(&clients, &[address(1)], GROUP);
+    let setup = first.0.setup().clone();
+    let second = Handle(Rc::new(Sessions::new(first.0.port(), setup).unwrap()));
+    let mut counts_of = |numbers: Range<u64>| {
+        let handles = [&first, &second].into_iter().cycle();
+        let orders = numbers.zip(handles).flat_map(|(it, by)| by.order(&mut clients, it..it + 1));
+        let all = Vec::from_iter(orders);
+        Vec::from_iter(all.iter().map(|it| clients.finish(&mut world, it).unwrap().0))
+    };
+    // These open the sessions.
+    counts_of(0..6);
+    assert_eq!(counts_of(6..12), [7, 10, 8, 11, 9, 12]);
 }
 
 #[test]
