@@ -1,0 +1,182 @@
+//! Fetches that last many turns. Member 0 fetches, and asks members 2, 3 and 1 in this order. Each answer has one entry, so the delay
+//! of a source's answers sets its rate.
+
+use super::states::{ANN, Size};
+use super::world::{Packet, World};
+use quorate::codec::Codec;
+use quorate::group::{Fetch, Mode, Segment};
+use quorate::id::Index;
+use quorate::limits::SERVER;
+use quorate::replica::Body;
+use std::cell::RefCell;
+use std::rc::Rc;
+
+/// A request, as its source sees it.
+#[derive(Clone, Copy)]
+struct Asked {
+    source: usize,
+    /// The milliseconds since the fetch began.
+    millis: u64,
+    /// How many entries after the member's commit index the request begins. `None` if it begins before that index.
+    progress: Option<u64>,
+}
+
+/// What a source answers, and after how many milliseconds.
+#[derive(Clone, Copy)]
+enum Reply {
+    Nothing,
+    True(u64),
+    FalsePayload(u64),
+    FalseTerm(u64),
+}
+
+/// Member 0 has committed some entries of the epoch, and lacks so many commands of two entries each.
+fn behind_by(commands: u64) -> World<Size> {
+    let mut world = World::new(SERVER, Size::default).electing();
+    world.critical(ANN, 1);
+    world.run(1_000);
+    assert!(world.submit(2));
+    world.run(200);
+    world.passes = Box::new(|_, to, packet| !(to == 0 && matches!(packet, Packet::Raft(..))));
+    world.run(1_000);
+    for _ in 0..commands {
+        assert!(world.submit(2));
+        world.run(3);
+    }
+    world
+}
+
+fn answer(world: &mut World<Size>, source: usize, request: Fetch, reply: Reply) {
+    let replica = world.groups[source].replica();
+    let log = replica.raft().log();
+    let next = request.after.index.next();
+    let Some(term) = log.term_at(next) else { return };
+    let mut entries: Vec<_> = replica.entries(next, next).cloned().collect();
+    let mut segment = Segment::decode(&mut &[0; 64][..]).unwrap();
+    segment.epoch = request.epoch;
+    segment.after = request.after;
+    segment.term = term;
+    segment.count = 1;
+    let delay = match reply {
+        Reply::True(delay) if log.contains(request.after) => delay,
+        Reply::True(_) | Reply::Nothing => return,
+        Reply::FalsePayload(delay) => {
+            entries[0].body = Body::Due(7);
+            delay
+        }
+        Reply::FalseTerm(delay) => {
+            segment.term = if term.is_certified() { term } else { term.next().unwrap() };
+            delay
+        }
+    };
+    world.flights.push_back((world.millis + delay, source, 0, Packet::Segment(segment, entries)));
+}
+
+/// Ends the epoch, and lets the sources reply until member 0 takes part again. Returns how many entries it has received and then given up.
+/// `None` if it does not take part within so many seconds.
+fn fetch(
+    mut world: World<Size>,
+    seconds: u64,
+    mut reply: impl FnMut(Asked) -> Reply,
+) -> Option<u64> {
+    let requests = Rc::new(RefCell::new(Vec::new()));
+    let caught = Rc::clone(&requests);
+    world.passes = Box::new(move |from, to, packet| match packet {
+        Packet::Fetch(request) if from == 0 && request.epoch > 0 => {
+            caught.borrow_mut().push((to, *request));
+            false
+        }
+        Packet::Raft(..) => to != 0,
+        _ => true,
+    });
+    let commit = world.groups[0].replica().raft().commit();
+    let epoch = world.groups[0].replica().raft().term().epoch();
+    let mut reached = Index::ZERO;
+    let mut given_up = 0;
+    world.critical(ANN, 3);
+    for millis in 0..seconds * 1_000 {
+        world.run(1);
+        for (source, request) in requests.take() {
+            let index = request.after.index;
+            given_up += reached.above(index.max(commit));
+            reached = index;
+            let progress = index.number().checked_sub(commit.number());
+            answer(&mut world, source, request, reply(Asked { source, millis, progress }));
+        }
+        let member = &world.groups[0];
+        if member.mode() == Mode::Open && member.replica().raft().term().epoch() > epoch {
+            assert!(member.replica().state() == world.groups[1].replica().state());
+            return Some(given_up);
+        }
+    }
+    None
+}
+
+/// The members are compared again after 1, 4 and 16 kept turns, and the first member's turn then brings nothing.
+#[test]
+fn a_source_that_dies_after_its_turn_costs_no_entries() {
+    let reply = |it: Asked| match it.source {
+        2 if it.millis > 5_000 => Reply::Nothing,
+        _ => Reply::True(20),
+    };
+    let given_up = fetch(behind_by(400), 120, reply);
+    assert_eq!(given_up, Some(0));
+}
+
+/// Member 3 is less than half as fast as member 2, so it passes each of its turns on to the dead member.
+#[test]
+fn a_dead_source_after_a_slow_one_costs_no_entries() {
+    let reply = |it: Asked| match it.source {
+        2 => Reply::True(20),
+        3 => Reply::True(60),
+        _ => Reply::Nothing,
+    };
+    let given_up = fetch(behind_by(200), 120, reply);
+    assert_eq!(given_up, Some(0));
+}
+
+/// Member 3 passes each of its turns on to the liar. So only an attempt in which member 2 sends all can succeed, and that takes 500 waits.
+#[test]
+fn turns_grow_until_one_correct_source_can_send_everything() {
+    let reply = |it: Asked| match it.source {
+        2 => Reply::True(50),
+        3 => Reply::True(140),
+        _ => Reply::FalsePayload(1),
+    };
+    assert!(fetch(behind_by(750), 400, reply).is_some());
+}
+
+/// The longest wait is 600 ms. A long entry needs more on a narrow link.
+#[test]
+fn a_fetch_ends_although_each_answer_takes_longer_than_the_longest_wait() {
+    for delay in [1_350, 3_000] {
+        let given_up = fetch(behind_by(2), 120, |_| Reply::True(delay));
+        assert!(given_up.is_some(), "answers take {delay} ms");
+    }
+}
+
+/// No correct source can continue the liar's entries, and the liar alone would need 56 s.
+#[test]
+fn a_slow_liar_with_false_terms_sets_no_pace() {
+    for liar in 1..4 {
+        let reply =
+            |it: Asked| if it.source == liar { Reply::FalseTerm(140) } else { Reply::True(5) };
+        assert!(fetch(behind_by(200), 10, reply).is_some(), "member {liar} lies");
+    }
+}
+
+/// The sources stand in for a log that a lying leader has filled: an attempt from the commit index gets one entry and no more. Only
+/// an attempt that begins earlier replaces the leader's entries.
+#[test]
+fn a_member_distrusts_its_commit_index_after_five_excused_attempts() {
+    let mut trusting = 0;
+    let mut has_gone_back = false;
+    let reply = |it: Asked| {
+        has_gone_back |= it.progress.is_none();
+        let is_trusting = !has_gone_back && it.progress == Some(0);
+        trusting += u32::from(is_trusting);
+        if has_gone_back || is_trusting { Reply::True(1) } else { Reply::Nothing }
+    };
+    assert!(fetch(behind_by(5), 120, reply).is_some());
+    assert_eq!(trusting, 6);
+}
