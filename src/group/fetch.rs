@@ -26,8 +26,6 @@ use crate::replica::Entry;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
 
-/// The longest turn, in waits for an answer.
-const LONGEST_TURN: u64 = 256;
 /// Attempts with turns of up to so many waits can be [excused](Fetching::excuse_attempt). Each doubles the turns, so at most five are.
 const EXCUSED_TURN: u64 = 16;
 /// The longest wait for entries, in election timeouts.
@@ -204,8 +202,10 @@ impl Fetching {
         Transfer { turn, is_continued: transfer.has_entries, ..transfer }
     }
 
-    fn lengthen_turns(&mut self) {
-        self.turn = self.turn.saturating_mul(2).min(LONGEST_TURN);
+    /// Turns have no bound: a liar may spoil every attempt in which one correct member does not send everything. A whole turn passes before
+    /// each doubling, so turns grow only in proportion to the time that the fetch has taken.
+    const fn lengthen_turns(&mut self) {
+        self.turn = self.turn.saturating_mul(2);
     }
 
     /// Does not count an attempt that has brought entries until a turn brought none. Behind a narrow link the first turns are too short,
