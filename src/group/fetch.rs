@@ -7,8 +7,10 @@
 //! - If a turn has brought entries, the next member goes on after them. Once `f + 1` members have had a turn, one that is at least half as
 //!   fast as the fastest of them keeps it.
 //! - Loss can spoil the turn of a correct member, and a slow liar then seems fast. So after 1, 4, 16 and so on kept turns, the members are
-//!   compared again. That begins with the attempt's first member, so that no member gets a turn that could newly stall or spoil the attempt.
-//! - If it has brought none, or the digest is wrong, the member begins again. Each attempt begins with another member, and when one
+//!   compared again. That begins with the attempt's first member, so that the members that have had no turn get one last: they may be liars.
+//! - A turn that brings no entries passes on too, because its member may be down. If that holds for `f + 1` members, a correct one
+//!   may be unable to continue a liar's entries.
+//! - Then the member begins again. It also does if the first turn has brought no entries, or the digest is wrong. Each attempt begins with another member, and when one
 //!   gives up entries after more than one turn, turns become twice as long. So in the end one correct member has the time to send everything.
 //!
 //! If the log begins before all that the others still have, the member fetches a certified state.
@@ -152,9 +154,15 @@ impl Fetcher {
             best_rate: 0,
             kept: 0,
             review_after: 1,
+            silent: Members::NONE,
             has_seen_gap: false,
         }
     }
+}
+
+/// How many of a member's sources may be faulty.
+fn faulty_among(sources: Members) -> usize {
+    quorum::liars(sources.len().saturating_add(1))
 }
 
 /// The source whose turn follows that of `member`.
@@ -208,7 +216,7 @@ impl Fetching {
         self.turn = self.turn.saturating_mul(2);
     }
 
-    /// Does not count an attempt that has brought entries until a turn brought none. Behind a narrow link the first turns are too short,
+    /// Does not count an attempt that has brought entries until turns brought none. Behind a narrow link the first turns are too short,
     /// and the member would otherwise fetch again all that it has of the epoch. The bound is needed, because a lying leader may have filled
     /// the log, so that no source can complete an attempt that trusts its commit.
     const fn excuse_attempt(&mut self) {
@@ -257,6 +265,8 @@ struct Transfer {
     /// How many turns have been kept, and after how many the members are compared again.
     kept: u32,
     review_after: u32,
+    /// The members whose last turn has brought no entries.
+    silent: Members,
     /// Whether the member has asked again for the entries after its last one, because later ones have come.
     has_seen_gap: bool,
 }
@@ -342,7 +352,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let entries = it.after.index.above(it.turn.after);
         let micros = now.mono.since(it.turn.began).as_micros();
         let rate = Span::secs(entries.saturating_mul(1_000)).divided(micros).as_micros();
-        if it.sources < quorum::liars(sources.len().saturating_add(1)) || rate < it.best_rate / 2 {
+        if it.sources < faulty_among(sources) || rate < it.best_rate / 2 {
             let next = Transfer {
                 from: next_of(sources, it.from),
                 sources: it.sources.saturating_add(1),
@@ -362,6 +372,23 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let fetching = self.fetching(now);
         let transfer = fetching.with_new_turn(now, Transfer { kept, best_rate, ..it });
         fetching.wait_for_entries(now, fetching.retry.wait(), transfer);
+    }
+
+    /// A turn has brought no entries, but an earlier one has.
+    fn end_silent_turn<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        it: Transfer,
+        out: &mut GroupOutbox<'_, X>,
+    ) -> Result<(), Refused> {
+        let sources = self.decided.sources(self.me());
+        let silent = it.silent.with(it.from);
+        if silent.len() > faulty_among(sources) {
+            self.fetching(now).excuse_attempt();
+            return self.begin_again(now, true, out);
+        }
+        self.begin_turn(now, Transfer { from: next_of(sources, it.from), silent, ..it }, out);
+        Ok(())
     }
 
     fn ask<X: Outbox<Output> + ?Sized>(
@@ -385,12 +412,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         match self.fetcher.transfer() {
             Some(it) if now.mono < it.turn.ends => self.ask(now, it, out),
             Some(it) if it.after.index > it.turn.after => self.end_turn(now, it, out),
-            Some(it) => {
-                if it.has_entries {
-                    self.fetching(now).excuse_attempt();
-                }
-                return self.begin_again(now, it.has_entries, out);
-            }
+            Some(it) if it.has_entries => return self.end_silent_turn(now, it, out),
+            Some(_) => return self.begin_again(now, false, out),
             None => return self.install(now, out),
         }
         Ok(())
@@ -477,9 +500,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             // The member has the opening's own entries, and the leader waits.
             return self.install(now, out);
         } else if after.index < goal.entry.index {
+            let silent = transfer.silent.without(from);
             self.ask(
                 now,
-                Transfer { after, has_entries: true, has_seen_gap: false, ..transfer },
+                Transfer { after, silent, has_entries: true, has_seen_gap: false, ..transfer },
                 out,
             );
         } else if self.has_point(&goal) {
