@@ -156,6 +156,7 @@ impl Fetcher {
             review_after: 1,
             silent: Members::NONE,
             has_seen_gap: false,
+            has_late_answer: false,
         }
     }
 }
@@ -208,6 +209,16 @@ impl Fetching {
         let ends = now.mono.after(self.retry.wait().times(waits));
         let turn = Turn { began: now.mono, ends, after: transfer.after.index };
         Transfer { turn, is_continued: transfer.has_entries, ..transfer }
+    }
+
+    /// An answer has come after the turn of its member. The wait grows. If it is the longest, turns grow when this attempt fails, and not
+    /// at once, because a liar can send any number of such answers.
+    fn note_late_answer(&mut self, now: Now, transfer: Transfer) {
+        let wait = self.retry.wait();
+        self.retry.repeat(now.mono);
+        if self.retry.wait() == wait {
+            self.transfer = Some(Transfer { has_late_answer: true, ..transfer });
+        }
     }
 
     /// Turns have no bound: a liar may spoil every attempt in which one correct member does not send everything. A whole turn passes before
@@ -269,6 +280,8 @@ struct Transfer {
     silent: Members,
     /// Whether the member has asked again for the entries after its last one, because later ones have come.
     has_seen_gap: bool,
+    /// Whether an answer has come after the turn of its member, although the wait was the longest.
+    has_late_answer: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -413,7 +426,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             Some(it) if now.mono < it.turn.ends => self.ask(now, it, out),
             Some(it) if it.after.index > it.turn.after => self.end_turn(now, it, out),
             Some(it) if it.has_entries => return self.end_silent_turn(now, it, out),
-            Some(_) => return self.begin_again(now, false, out),
+            Some(it) => return self.begin_again(now, it.has_late_answer, out),
             None => return self.install(now, out),
         }
         Ok(())
@@ -471,7 +484,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             return Ok(());
         }
         if from != transfer.from && segment.after == transfer.after && !transfer.has_entries {
-            self.fetching(now).retry.repeat(now.mono);
+            self.fetching(now).note_late_answer(now, transfer);
         }
         let goal = transfer.goal;
         let is_wanted = from == transfer.from
