@@ -7,11 +7,12 @@
 //! - If a turn has brought entries, the next member goes on after them. Once `f + 1` members have had a turn, one that is at least half as
 //!   fast as the fastest of them keeps it.
 //! - Loss can spoil the turn of a correct member, and a slow liar then seems fast. So after 1, 4, 16 and so on kept turns, the members are
-//!   compared again. That begins with the attempt's first member, so that the members that have had no turn get one last: they may be liars.
-//! - A turn that brings no entries passes on too, because its member may be down. If that holds for `f + 1` members, a correct one
-//!   may be unable to continue a liar's entries.
-//! - Then the member begins again. It also does if the first turn has brought no entries, or the digest is wrong. Each attempt begins with another member, and when one
-//!   gives up entries after more than one turn, turns become twice as long. So in the end one correct member has the time to send everything.
+//!   compared again. That begins with the attempt's first member, because each new source could spoil the attempt.
+//! - If a later turn has brought no entries, the next member goes on too, because up to `f` members may be down.
+//! - The member begins again if the first turn has brought no entries, or the digest is wrong. It also does if the last turns of `f + 1`
+//!   members have brought none, because no correct member can continue entries with false terms.
+//! - Each attempt begins with another member. Turns become twice as long when an attempt gives up entries after more than one turn, or
+//!   fails with answers that were too late. So in the end one correct member has the time to send everything.
 //!
 //! If the log begins before all that the others still have, the member fetches a certified state.
 
