@@ -131,7 +131,15 @@ impl Fetcher {
             let opening = log.runs().iter().rfind(|it| it.term.is_certified());
             let held = opening.map_or(log.start(), |it| EntryId::new(it.term, it.last));
             let retry = Retry::between(timeout, timeout.times(LONGEST_WAIT));
-            Fetching { retry_at: now.mono, held, attempts: 0, turn: 1, retry, transfer: None }
+            Fetching {
+                retry_at: now.mono,
+                held,
+                attempts: 0,
+                turn: 1,
+                retry,
+                has_late_answer: false,
+                transfer: None,
+            }
         })
     }
 
@@ -139,6 +147,7 @@ impl Fetcher {
     fn attempt(&mut self, now: Now, goal: Point, after: EntryId, sources: Members) -> Transfer {
         if let Some(fetching) = &mut self.fetching {
             fetching.attempts = fetching.attempts.saturating_add(1);
+            fetching.has_late_answer = false;
         }
         self.asked =
             next_of(if self.holders.is_empty() { sources } else { self.holders }, self.asked);
@@ -157,7 +166,6 @@ impl Fetcher {
             review_after: 1,
             silent: Members::NONE,
             has_seen_gap: false,
-            has_late_answer: false,
         }
     }
 }
@@ -185,6 +193,8 @@ struct Fetching {
     turn: u64,
     /// Backs off when an answer comes after the turn of its member. A turn and the wait for entries are longer then.
     retry: Retry,
+    /// Whether such an answer has come in this attempt, although the wait was the longest.
+    has_late_answer: bool,
     /// None while the member waits for a state.
     transfer: Option<Transfer>,
 }
@@ -214,12 +224,10 @@ impl Fetching {
 
     /// An answer has come after the turn of its member. The wait grows. If it is the longest, turns grow when this attempt fails, and not
     /// at once, because a liar can send any number of such answers.
-    fn note_late_answer(&mut self, now: Now, transfer: Transfer) {
+    fn note_late_answer(&mut self, now: Now) {
         let wait = self.retry.wait();
         self.retry.repeat(now.mono);
-        if self.retry.wait() == wait {
-            self.transfer = Some(Transfer { has_late_answer: true, ..transfer });
-        }
+        self.has_late_answer |= self.retry.wait() == wait;
     }
 
     /// Turns have no bound: a liar may spoil every attempt in which one correct member does not send everything. A whole turn passes before
@@ -281,8 +289,6 @@ struct Transfer {
     silent: Members,
     /// Whether the member has asked again for the entries after its last one, because later ones have come.
     has_seen_gap: bool,
-    /// Whether an answer has come after the turn of its member, although the wait was the longest.
-    has_late_answer: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -384,7 +390,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let kept = it.kept.saturating_add(1);
         let best_rate = rate.max(it.best_rate);
         let fetching = self.fetching(now);
-        let transfer = fetching.with_new_turn(now, Transfer { kept, best_rate, ..it });
+        let transfer = fetching.with_new_turn(now, Transfer { best_rate, kept, ..it });
         fetching.wait_for_entries(now, fetching.retry.wait(), transfer);
     }
 
@@ -427,7 +433,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             Some(it) if now.mono < it.turn.ends => self.ask(now, it, out),
             Some(it) if it.after.index > it.turn.after => self.end_turn(now, it, out),
             Some(it) if it.has_entries => return self.end_silent_turn(now, it, out),
-            Some(it) => return self.begin_again(now, it.has_late_answer, out),
+            Some(_) => {
+                let was_turn_short = self.fetching(now).has_late_answer;
+                return self.begin_again(now, was_turn_short, out);
+            }
             None => return self.install(now, out),
         }
         Ok(())
@@ -485,7 +494,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             return Ok(());
         }
         if from != transfer.from && segment.after == transfer.after && !transfer.has_entries {
-            self.fetching(now).note_late_answer(now, transfer);
+            self.fetching(now).note_late_answer(now);
         }
         let goal = transfer.goal;
         let is_wanted = from == transfer.from
