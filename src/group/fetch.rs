@@ -7,9 +7,12 @@
 //! - If a turn has brought entries, the next member goes on after them. Once `f + 1` members have had a turn, one that is at least half as
 //!   fast as the fastest of them keeps it.
 //! - Loss can spoil the turn of a correct member, and a slow liar then seems fast. So after 1, 4, 16 and so on kept turns, the members are
-//!   compared again. That begins with the attempt's first member, so that no member gets a turn that could newly stall or spoil the attempt.
-//! - If it has brought none, or the digest is wrong, the member begins again. Each attempt begins with another member, and when one
-//!   gives up entries after more than one turn, turns become twice as long. So in the end one correct member has the time to send everything.
+//!   compared again. That begins with the attempt's first member, because each new source could spoil the attempt.
+//! - If a later turn has brought no entries, the next member goes on too, because up to `f` members may be down.
+//! - The member begins again if the first turn has brought no entries, or the digest is wrong. It also does if the last turns of `f + 1`
+//!   members have brought none, because no correct member can continue entries with false terms.
+//! - Each attempt begins with another member. Turns become twice as long when an attempt gives up entries after more than one turn, or
+//!   fails with answers that were too late. So in the end one correct member has the time to send everything.
 //!
 //! If the log begins before all that the others still have, the member fetches a certified state.
 
@@ -26,8 +29,6 @@ use crate::replica::Entry;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
 
-/// The longest turn, in waits for an answer.
-const LONGEST_TURN: u64 = 256;
 /// Attempts with turns of up to so many waits can be [excused](Fetching::excuse_attempt). Each doubles the turns, so at most five are.
 const EXCUSED_TURN: u64 = 16;
 /// The longest wait for entries, in election timeouts.
@@ -130,7 +131,15 @@ impl Fetcher {
             let opening = log.runs().iter().rfind(|it| it.term.is_certified());
             let held = opening.map_or(log.start(), |it| EntryId::new(it.term, it.last));
             let retry = Retry::between(timeout, timeout.times(LONGEST_WAIT));
-            Fetching { retry_at: now.mono, held, attempts: 0, turn: 1, retry, transfer: None }
+            Fetching {
+                retry_at: now.mono,
+                held,
+                attempts: 0,
+                turn: 1,
+                retry,
+                has_late_answer: false,
+                transfer: None,
+            }
         })
     }
 
@@ -138,6 +147,7 @@ impl Fetcher {
     fn attempt(&mut self, now: Now, goal: Point, after: EntryId, sources: Members) -> Transfer {
         if let Some(fetching) = &mut self.fetching {
             fetching.attempts = fetching.attempts.saturating_add(1);
+            fetching.has_late_answer = false;
         }
         self.asked =
             next_of(if self.holders.is_empty() { sources } else { self.holders }, self.asked);
@@ -154,9 +164,15 @@ impl Fetcher {
             best_rate: 0,
             kept: 0,
             review_after: 1,
+            silent: Members::NONE,
             has_seen_gap: false,
         }
     }
+}
+
+/// How many of a member's sources may be faulty.
+fn faulty_among(sources: Members) -> usize {
+    quorum::liars(sources.len().saturating_add(1))
 }
 
 /// The source whose turn follows that of `member`.
@@ -177,6 +193,8 @@ struct Fetching {
     turn: u64,
     /// Backs off when an answer comes after the turn of its member. A turn and the wait for entries are longer then.
     retry: Retry,
+    /// Whether such an answer has come in this attempt, although the wait was the longest.
+    has_late_answer: bool,
     /// None while the member waits for a state.
     transfer: Option<Transfer>,
 }
@@ -204,11 +222,21 @@ impl Fetching {
         Transfer { turn, is_continued: transfer.has_entries, ..transfer }
     }
 
-    fn lengthen_turns(&mut self) {
-        self.turn = self.turn.saturating_mul(2).min(LONGEST_TURN);
+    /// An answer has come after the turn of its member. The wait grows. If it is the longest, turns grow when this attempt fails, and not
+    /// at once, because a liar can send any number of such answers.
+    fn note_late_answer(&mut self, now: Now) {
+        let wait = self.retry.wait();
+        self.retry.repeat(now.mono);
+        self.has_late_answer |= self.retry.wait() == wait;
     }
 
-    /// Does not count an attempt that has brought entries until a turn brought none. Behind a narrow link the first turns are too short,
+    /// Turns have no bound: a liar may spoil every attempt in which one correct member does not send everything. A whole turn passes before
+    /// each doubling, so turns grow only in proportion to the time that the fetch has taken.
+    const fn lengthen_turns(&mut self) {
+        self.turn = self.turn.saturating_mul(2);
+    }
+
+    /// Does not count an attempt that has brought entries until turns brought none. Behind a narrow link the first turns are too short,
     /// and the member would otherwise fetch again all that it has of the epoch. The bound is needed, because a lying leader may have filled
     /// the log, so that no source can complete an attempt that trusts its commit.
     const fn excuse_attempt(&mut self) {
@@ -257,6 +285,8 @@ struct Transfer {
     /// How many turns have been kept, and after how many the members are compared again.
     kept: u32,
     review_after: u32,
+    /// The members whose last turn has brought no entries.
+    silent: Members,
     /// Whether the member has asked again for the entries after its last one, because later ones have come.
     has_seen_gap: bool,
 }
@@ -342,7 +372,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let entries = it.after.index.above(it.turn.after);
         let micros = now.mono.since(it.turn.began).as_micros();
         let rate = Span::secs(entries.saturating_mul(1_000)).divided(micros).as_micros();
-        if it.sources < quorum::liars(sources.len().saturating_add(1)) || rate < it.best_rate / 2 {
+        if it.sources < faulty_among(sources) || rate < it.best_rate / 2 {
             let next = Transfer {
                 from: next_of(sources, it.from),
                 sources: it.sources.saturating_add(1),
@@ -360,8 +390,25 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let kept = it.kept.saturating_add(1);
         let best_rate = rate.max(it.best_rate);
         let fetching = self.fetching(now);
-        let transfer = fetching.with_new_turn(now, Transfer { kept, best_rate, ..it });
+        let transfer = fetching.with_new_turn(now, Transfer { best_rate, kept, ..it });
         fetching.wait_for_entries(now, fetching.retry.wait(), transfer);
+    }
+
+    /// A turn has brought no entries, but an earlier one has.
+    fn end_silent_turn<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        it: Transfer,
+        out: &mut GroupOutbox<'_, X>,
+    ) -> Result<(), Refused> {
+        let sources = self.decided.sources(self.me());
+        let silent = it.silent.with(it.from);
+        if silent.len() > faulty_among(sources) {
+            self.fetching(now).excuse_attempt();
+            return self.begin_again(now, true, out);
+        }
+        self.begin_turn(now, Transfer { from: next_of(sources, it.from), silent, ..it }, out);
+        Ok(())
     }
 
     fn ask<X: Outbox<Output> + ?Sized>(
@@ -385,11 +432,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         match self.fetcher.transfer() {
             Some(it) if now.mono < it.turn.ends => self.ask(now, it, out),
             Some(it) if it.after.index > it.turn.after => self.end_turn(now, it, out),
-            Some(it) => {
-                if it.has_entries {
-                    self.fetching(now).excuse_attempt();
-                }
-                return self.begin_again(now, it.has_entries, out);
+            Some(it) if it.has_entries => return self.end_silent_turn(now, it, out),
+            Some(_) => {
+                let was_turn_short = self.fetching(now).has_late_answer;
+                return self.begin_again(now, was_turn_short, out);
             }
             None => return self.install(now, out),
         }
@@ -448,7 +494,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             return Ok(());
         }
         if from != transfer.from && segment.after == transfer.after && !transfer.has_entries {
-            self.fetching(now).retry.repeat(now.mono);
+            self.fetching(now).note_late_answer(now);
         }
         let goal = transfer.goal;
         let is_wanted = from == transfer.from
@@ -477,9 +523,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             // The member has the opening's own entries, and the leader waits.
             return self.install(now, out);
         } else if after.index < goal.entry.index {
+            let silent = transfer.silent.without(from);
             self.ask(
                 now,
-                Transfer { after, has_entries: true, has_seen_gap: false, ..transfer },
+                Transfer { after, silent, has_entries: true, has_seen_gap: false, ..transfer },
                 out,
             );
         } else if self.has_point(&goal) {
