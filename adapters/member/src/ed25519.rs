@@ -25,6 +25,11 @@ thread_local! {
     static VALID: RefCell<VecDeque<Signed>> = const { RefCell::new(VecDeque::new()) };
 }
 
+/// An error about a key file, with what to do.
+fn advised(path: &Path, error: &io::Error, advice: &str) -> io::Error {
+    io::Error::new(error.kind(), format!("{}: {error}; {advice}", path.display()))
+}
+
 /// The private key of a member or a client. Signatures follow the rules of ZIP 215, so all members agree on which are valid.
 ///
 /// ```
@@ -49,7 +54,7 @@ impl Ed25519 {
     /// Makes a new key, and writes its seed into a new file that only its owner can read, as 64 hexadecimal digits.
     ///
     /// # Errors
-    /// If the file exists, or cannot be written.
+    /// If the file exists, if its folder does not, or if it cannot be written.
     pub fn create(path: impl AsRef<Path>) -> io::Result<Self> {
         let path = path.as_ref();
         let mut seed = Zeroizing::new([0; 32]);
@@ -67,7 +72,13 @@ impl Ed25519 {
             let folder = absolute.parent().filter(|_| cfg!(unix));
             folder.map_or(Ok(()), |it| File::open(it)?.sync_all())
         };
-        write().map_err(|it| context(path.display(), &it))?;
+        write().map_err(|it| match it.kind() {
+            io::ErrorKind::AlreadyExists => {
+                advised(path, &it, "read that key with `Ed25519::load`")
+            }
+            io::ErrorKind::NotFound => advised(path, &it, "create its folder first"),
+            _ => context(path.display(), &it),
+        })?;
         Ok(Self::from_seed(&seed))
     }
 
@@ -77,7 +88,15 @@ impl Ed25519 {
     /// If it cannot be read, or has something else.
     pub fn load(path: impl AsRef<Path>) -> io::Result<Self> {
         let path = path.as_ref();
-        let bytes = Zeroizing::new(fs::read(path).map_err(|it| context(path.display(), &it))?);
+        let bytes = fs::read(path).map_err(|it| match it.kind() {
+            io::ErrorKind::NotFound => advised(
+                path,
+                &it,
+                "check the path; only a new node or client makes a key with `Ed25519::create`",
+            ),
+            _ => context(path.display(), &it),
+        })?;
+        let bytes = Zeroizing::new(bytes);
         let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes).trim_ascii();
         if text.len() != 64 || !text.iter().all(u8::is_ascii_hexdigit) {
             let why = "a key file has 64 hexadecimal digits in ASCII; give the one that `Ed25519::create` has written";

@@ -199,10 +199,10 @@ pub enum Refusal {
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Unavailable => "no member took the request in time; check that a quorum runs and can be reached, and ask again; if the members were replaced, give the client the present ones with `Config::with_contacts`",
+            Self::Unavailable => "no member took the request in time; check that the group is founded and that a quorum runs and can be reached, and ask again; if the members were replaced, give the client the present ones with `Config::with_contacts`",
             Self::NoQuorum => "the command needs a quorum, or the member has taken all changes that it may without one; ask again when more members run",
             Self::Invalid => "the members cannot decode the command; give them and the client the same state machine",
-            Self::TooNew => "the request needs a higher version than the group has; upgrade and start the members that `Member::upgrade_held_by` names",
+            Self::TooNew => "the request needs a higher version than the group has; upgrade and start the members that `Member::upgrade_held_by` names; if one of them is lost, start the others with `Config::with_upgrades(Policy::Force)`",
             Self::StateTooLarge => "the state is larger than its limit; send commands that remove something from it, or give all members a higher limit with `Config::with_state_limit`",
             Self::WouldStop => "after this change no quorum would run; start the members that are down, or remove those first; a new node must run with the key that you give, and with this release",
             Self::TooLong => "the command is longer than `Config::longest_command`; send a shorter one, or found the group with larger frames",

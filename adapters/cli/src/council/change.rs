@@ -34,7 +34,8 @@ const LISTING: u8 = 4;
 /// What becomes of a pending node.
 pub(crate) const PENDING: &str = "it becomes a member once it runs with --join and with the listed key, and the members reach it; \
     `quorate node remove` takes it off the list";
-const NO_OPERATOR: &str = "only the operator may change the members; add `operator`, the public key, to [consensus_group]";
+const NO_OPERATOR: &str = "only the operator may change the members; give --key the operator's private key, whose public key \
+    must be `operator` in [consensus_group]";
 const TOO_MANY_NEW: &str = "these members cannot take over: there must be at least four, and a quorum of them must be members already; \
     add or replace one node at a time";
 

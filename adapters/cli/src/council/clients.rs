@@ -105,7 +105,7 @@ pub(crate) fn run(change: Change) -> Verdict {
     let refusal = match answer.map(|it| it.1).map_err(|it| failed(&operator, &it)) {
         Ok(Answered::Done(Decided::Said(Answer::Noted))) => return show(&done),
         Ok(Answered::Done(Decided::Said(Answer::NotAllowed))) => {
-            "only the operator may change the clients; add `operator`, the public key, to [consensus_group]"
+            "only the operator may change the clients; give --key the operator's private key, whose public key must be `operator` in [consensus_group]"
         }
         Ok(Answered::Done(Decided::Said(Answer::Full))) => {
             "too many critical commands wait, or the group lists 4030 clients; try again, or take the id of a removed client"

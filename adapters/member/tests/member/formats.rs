@@ -17,8 +17,11 @@ fn a_key_file_is_private_and_is_never_overwritten() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("node.key");
     fails_with(Ed25519::load(&path), "node.key");
+    fails_with(Ed25519::load(&path), "`Ed25519::create`");
+    fails_with(Ed25519::create(folder.path().join("absent/node.key")), "create its folder");
     let keys = Ed25519::create(&path).unwrap();
     fails_with(Ed25519::create(&path), "node.key");
+    fails_with(Ed25519::create(&path), "`Ed25519::load`");
     #[cfg(unix)]
     assert_eq!(std::os::unix::fs::MetadataExt::mode(&fs::metadata(&path).unwrap()) & 0o077, 0);
     assert_ne!(Ed25519::create(folder.path().join("other.key")).unwrap().public(), keys.public());

@@ -550,7 +550,7 @@ impl MemberChange {
             }
             Some((needs, rules)) => Failure::Refused(format!(
                 "the group has rules {rules}, and this change needs rules {needs}; start or upgrade every member. `quorate status` \
-                 shows which one holds the number back"
+                 shows which one holds the number back. If that one is lost, restart the others with --force-rules"
             )),
             None => self.lack.clone().map_or_else(|| known.no_answer(within), Failure::Refused),
         }
