@@ -157,6 +157,7 @@ impl Config {
     }
 
     /// The key that may add and remove the members of a [`Hybrid`](super::Hybrid) group. Without one they never change.
+    /// Give it at the founding, because it cannot be added or changed later.
     #[must_use]
     pub const fn with_operator(mut self, key: PublicKey) -> Self {
         self.operator = Some(key);

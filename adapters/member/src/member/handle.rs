@@ -15,7 +15,7 @@ use std::fmt;
 use std::sync::Arc;
 
 /// A member that runs. Each call begins at once and returns a [`Pending`], on threads and on tokio. Clones share the member, and it shuts
-/// down with the last of them.
+/// down with the last of them. Its storage is free only some time after that, so wait for [`shutdown`](Self::shutdown) before you open it again.
 ///
 /// A call waits while the member starts or knows no leader: for 10 s, or for 20 election timeouts if that is longer. A function that you give
 /// to a call runs in the member's loop, so it must be short, and must not wait for another call. Its panic ends the member.
