@@ -41,6 +41,7 @@ pub(super) struct Decided<C> {
     is_crowded: bool,
     /// Whether so many members have reported that the others are no quorum.
     is_deserted: bool,
+    has_wishes: bool,
     has_wished: bool,
     has_reported: bool,
 }
@@ -70,6 +71,7 @@ impl<C: Command> Decided<C> {
             is_closing: false,
             is_crowded: false,
             is_deserted: false,
+            has_wishes: false,
             has_wished: false,
             has_reported: false,
         }
@@ -93,6 +95,7 @@ impl<C: Command> Decided<C> {
         self.version = charter.group_version();
         (self.is_closing, self.is_crowded) = (charter.is_closing(), charter.is_crowded());
         self.is_deserted = charter.reported().len() > quorum::liars(self.members.len());
+        self.has_wishes = !charter.wishes().is_empty();
         self.has_wished = charter.wishes().contains(me);
         self.has_reported = charter.reported().contains(me);
         News { has_opening, has_checkpoint, has_no_gap }
@@ -162,6 +165,11 @@ impl<C: Command> Decided<C> {
     /// Whether so many members have left the epoch that Raft can commit nothing more in it.
     pub(super) const fn is_deserted(&self) -> bool {
         self.is_deserted
+    }
+
+    /// Whether the charter has the wish of any member.
+    pub(super) const fn has_wishes(&self) -> bool {
+        self.has_wishes
     }
 
     /// Whether the charter has this member's wish.

@@ -132,12 +132,32 @@ impl Epoch {
 }
 
 impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
-    /// Notes a request that will end the epoch. The charter refuses those of members and of the operator.
+    /// Whether a member may leave this epoch before the council has ordered the reason (C28). The council may never order it, and the
+    /// member cannot return (C4). So the others end such an epoch for the wish of one member: [`Self::joins_wish_at`].
+    ///
+    /// That member may lie. But the opening that follows has no command, so a liar gains at most one opening for each that has
+    /// commands, and one in a new group.
     ///
     /// Below rules 7 the charter knows a request only by its number, which two programs with one key can share. So no member reports early then.
+    fn allows_early_reports(&self) -> bool {
+        let opening = self.opening();
+        self.decided.rules() >= RulesNumber::SEVENTH
+            && (opening.epoch == 0 || !opening.commands.is_empty())
+            && !self.saves_openings()
+    }
+
+    /// When this member joins the wish of another one, which may have left the epoch alone (C28). It waits in a young epoch, because
+    /// the request of an early report is usually on its way.
+    pub(super) fn joins_wish_at(&self) -> Option<Instant> {
+        let is_lone = self.decided.has_wishes() && !self.decided.is_closing();
+        (is_lone && self.allows_early_reports())
+            .then(|| self.epoch.opened_at.after(self.election_timeout().times(PATIENCE)))
+    }
+
+    /// Notes a request that will end the epoch. The charter refuses those of members and of the operator.
     pub(super) fn expect(&mut self, client: ClientId, sequence: u64) {
         let is_in_time = !self.decided.is_closing() && self.mode() != Mode::Closed;
-        if is_in_time && self.decided.rules() >= RulesNumber::SEVENTH && is_client(client) {
+        if is_in_time && self.allows_early_reports() && is_client(client) {
             self.epoch.expect((client, sequence));
         }
         if self.epoch.expected().is_some_and(|first| first != (client, sequence)) {

@@ -40,7 +40,7 @@ pub enum Input<'a, C, H> {
     State(&'a [u8]),
     /// A client's critical request has arrived, its signature is valid, and the council has not executed it. With rules 7 the member
     /// leaves the epoch without waiting until the council has ordered the request, which saves three message delays if the
-    /// request is [named](super::Decree::named).
+    /// request is [named](super::Decree::named). It does wait in an epoch whose opening has no command, except in the first one.
     Request {
         /// The client.
         client: ClientId,

@@ -53,6 +53,8 @@
 //! - **C25** The first term after an opening belongs to the leader that the opening appoints, and only until it restarts: `Group::appoint`.
 //! - **C26** Each command of a batch has a number of its own in its client's session: [`StateMachine::entries_taken_by`], `Charter::queue_batch`.
 //! - **C27** A [pending](Charter::pending) node counts only once `f + 1` members have seen that it runs with its key: `Charter::witness`.
+//! - **C28** A member reports early only in an epoch that the others end for its wish alone. That is the first epoch, and each whose opening
+//!   has commands: `Group::allows_early_reports`.
 //!
 //! **Changing the members** ends an epoch, and the opening of the next one puts the new members into force. The council
 //! ends there too ([`Council::has_ended`](crate::council::Council::has_ended)). The next council has the new members, and

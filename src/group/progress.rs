@@ -103,16 +103,21 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             && (raft.log().last().index > raft.commit() || raft.leader().is_none())
     }
 
+    /// Whether the log is full and cannot be shortened, so that only critical commands may use the room for openings.
+    pub(super) fn saves_openings(&self) -> bool {
+        self.snapshots.is_state_too_large() && self.uses_log(Fill::Full)
+    }
+
     /// Whether this member wishes the epoch to end. If the state is too large, the next epoch cannot shorten the log. A long log is
     /// no reason then, and the room for openings is left to critical commands.
     ///
     /// Nor is it a reason while the member stores a large state. Each member leaves once it has stored its own, and the others would
     /// replace a leader that is the first. This way `f + 1` members leave together, and the rest is no quorum.
     pub(super) fn wishes_to_close(&self) -> bool {
-        let is_too_large = self.snapshots.is_state_too_large();
-        if is_too_large && self.uses_log(Fill::Full) {
+        if self.saves_openings() {
             return false;
         }
+        let is_too_large = self.snapshots.is_state_too_large();
         let impatient_at = self.progress.impatient_at(self.election_timeout());
         let is_long = self.has_reached(Fill::TooLong) || self.is_shortening();
         (is_long && !is_too_large && !self.is_storing_large_state())
@@ -121,5 +126,6 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             || self.follows_a_liar()
             || self.has_many_failed_leaders()
             || impatient_at.is_some_and(|at| self.schedule.now() >= at)
+            || self.joins_wish_at().is_some_and(|at| self.schedule.now() >= at)
     }
 }

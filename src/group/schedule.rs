@@ -123,6 +123,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             self.fetcher.retry_at(),
             decree.map(|_| self.decrees.repeat_at()),
             self.progress.impatient_at(self.election_timeout()).filter(|at| *at > now.mono),
+            self.joins_wish_at().filter(|at| *at > now.mono),
             self.progress.suspects_at(),
             self.epoch.campaign_at(),
             self.interruption.deadline(),

@@ -30,7 +30,7 @@ pub(in crate::group) const NAMED: usize = REQUESTS / 32;
 pub enum Decree<C> {
     /// From a client: apply a command although members may lie.
     Critical(C),
-    /// From a member: this epoch should end. It ends once `f + 1` members say so.
+    /// From a member: this epoch should end. It ends once `f + 1` members say so. Members join the wish of one that may have left the epoch alone.
     Wish {
         /// The epoch.
         epoch: u32,

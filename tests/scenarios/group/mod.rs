@@ -15,6 +15,7 @@ mod fetching;
 mod leader_races;
 mod leaders;
 mod leases;
+mod lone_wishes;
 mod long_fetches;
 mod long_timeouts;
 mod proposals;

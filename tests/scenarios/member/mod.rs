@@ -17,6 +17,7 @@ mod late_clients;
 mod leases;
 mod links;
 mod load;
+mod lone_requests;
 mod long_merges;
 mod merging;
 mod newcomers;
