@@ -150,7 +150,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// the request of an early report is usually on its way.
     pub(super) fn joins_wish_at(&self) -> Option<Instant> {
         let is_lone = self.decided.has_wishes() && !self.decided.is_closing();
-        (is_lone && self.allows_early_reports())
+        (is_lone && !self.decided.has_wished() && self.allows_early_reports())
             .then(|| self.epoch.opened_at.after(self.election_timeout().times(PATIENCE)))
     }
 

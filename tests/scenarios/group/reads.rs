@@ -32,7 +32,8 @@ fn an_epoch_ends_for_a_reader_once_a_correct_member_wishes_it() {
     world.submit(7);
     for (at, seen) in [(0, 0), (1, 7)] {
         world.step(at, Input::Wish);
-        world.run(1_000);
+        // Later, the others would join the first wish (C28).
+        world.run(200);
         assert!(second.follow(&world.groups[2]) == Some(&Size(seen)));
     }
     assert_eq!(world.charter.opening().epoch, 1);

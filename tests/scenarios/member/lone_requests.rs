@@ -59,9 +59,10 @@ fn the_last_member_that_lists_a_client_takes_part_again() {
     }
 }
 
+/// The first member is the primary, whose proposal would keep the request on its disk.
 #[test]
 fn a_member_that_crashes_with_the_only_copy_of_a_request_takes_part_again() {
-    for at in 0..4 {
+    for at in 1..4 {
         let group = &mut after_a_sale(at as u64);
         group.cuts.extend((0..4).map(|to| Route::Frame(at, to)));
         send_only_to(group, at);
