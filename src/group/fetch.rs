@@ -11,8 +11,9 @@
 //! - If a later turn has brought no entries, the next member goes on too, because up to `f` members may be down.
 //! - The member begins again if the first turn has brought no entries, or the digest is wrong. It also does if the last turns of `f + 1`
 //!   members have brought none, because no correct member can continue entries with false terms.
-//! - Each attempt begins with another member. Turns become twice as long when an attempt gives up entries after more than one turn, or
-//!   fails with answers that were too late. So in the end one correct member has the time to send everything.
+//! - Each attempt begins with another member. Turns become twice as long when an attempt gives up entries after more than one turn. So in
+//!   the end one correct member has the time to send everything.
+//! - If a member answers only after its turn, its own turns become twice as long. So a liar lengthens no turn of another member that way.
 //!
 //! If the log begins before all that the others still have, the member fetches a certified state.
 
@@ -22,7 +23,6 @@ use super::point::{HashFunction, Point, digest_of};
 use super::{Checkpoint, Command, Group, Output};
 use crate::id::{EntryId, Index, Members, Slot, Term};
 use crate::machine::{Outbox, Refused};
-use crate::pace::Retry;
 use crate::quorum;
 use crate::raft::{Log, Raft};
 use crate::replica::Entry;
@@ -130,14 +130,13 @@ impl Fetcher {
         self.fetching.get_or_insert_with(|| {
             let opening = log.runs().iter().rfind(|it| it.term.is_certified());
             let held = opening.map_or(log.start(), |it| EntryId::new(it.term, it.last));
-            let retry = Retry::between(timeout, timeout.times(LONGEST_WAIT));
             Fetching {
                 retry_at: now.mono,
                 held,
                 attempts: 0,
                 turn: 1,
-                retry,
-                has_late_answer: false,
+                timeout,
+                lateness: Lateness::NONE,
                 transfer: None,
             }
         })
@@ -147,7 +146,6 @@ impl Fetcher {
     fn attempt(&mut self, now: Now, goal: Point, after: EntryId, sources: Members) -> Transfer {
         if let Some(fetching) = &mut self.fetching {
             fetching.attempts = fetching.attempts.saturating_add(1);
-            fetching.has_late_answer = false;
         }
         self.asked =
             next_of(if self.holders.is_empty() { sources } else { self.holders }, self.asked);
@@ -180,6 +178,33 @@ fn next_of(sources: Members, member: Slot) -> Slot {
     sources.iter().find(|it| *it > member).or(sources.iter().next()).unwrap_or(member)
 }
 
+/// How late the answers of each source come.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+struct Lateness {
+    /// How often each source has answered after a turn that brought nothing.
+    doublings: [u8; Members::MOST],
+    /// The sources that have had such a turn, and have not answered since. A liar can send any number of answers, and only the first counts.
+    awaited: Members,
+}
+
+impl Lateness {
+    const NONE: Self = Self { doublings: [0; Members::MOST], awaited: Members::NONE };
+
+    /// By this factor the turns of a source are longer than the shortest.
+    fn factor(&self, source: Slot) -> u64 {
+        2_u64.saturating_pow(self.doublings.get(source.position()).map_or(0, |it| u32::from(*it)))
+    }
+
+    /// Takes an answer of this source, in its turn or after it.
+    fn hear(&mut self, source: Slot, is_late: bool) {
+        let counts = is_late && self.awaited.contains(source);
+        self.awaited = self.awaited.without(source);
+        if let Some(count) = self.doublings.get_mut(source.position()).filter(|_| counts) {
+            *count = count.saturating_add(1);
+        }
+    }
+}
+
 /// What a member is fetching.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 struct Fetching {
@@ -191,10 +216,9 @@ struct Fetching {
     attempts: usize,
     /// The length of a turn, in waits for an answer.
     turn: u64,
-    /// Backs off when an answer comes after the turn of its member. A turn and the wait for entries are longer then.
-    retry: Retry,
-    /// Whether such an answer has come in this attempt, although the wait was the longest.
-    has_late_answer: bool,
+    /// The election timeout, which is the shortest wait.
+    timeout: Span,
+    lateness: Lateness,
     /// None while the member waits for a state.
     transfer: Option<Transfer>,
 }
@@ -209,25 +233,19 @@ impl Fetching {
     }
 
     /// Waits for the answer to a request, but not beyond the end of the turn.
-    fn wait_for_entries(&mut self, now: Now, timeout: Span, transfer: Transfer) {
-        self.retry_at = now.mono.after(timeout).min(transfer.turn.ends);
+    fn wait_for_entries(&mut self, now: Now, transfer: Transfer) {
+        let wait = self.timeout.times(self.lateness.factor(transfer.from).min(LONGEST_WAIT));
+        self.retry_at = now.mono.after(wait).min(transfer.turn.ends);
         self.transfer = Some(transfer);
     }
 
     /// The transfer with a turn that begins now.
     fn with_new_turn(&self, now: Now, transfer: Transfer) -> Transfer {
         let waits = if transfer.kept == 0 { self.turn } else { self.turn.max(KEPT_TURN) };
-        let ends = now.mono.after(self.retry.wait().times(waits));
+        let factor = self.lateness.factor(transfer.from);
+        let ends = now.mono.after(self.timeout.times(factor).times(waits));
         let turn = Turn { began: now.mono, ends, after: transfer.after.index };
         Transfer { turn, is_continued: transfer.has_entries, ..transfer }
-    }
-
-    /// An answer has come after the turn of its member. The wait grows. If it is the longest, turns grow when this attempt fails, and not
-    /// at once, because a liar can send any number of such answers.
-    fn note_late_answer(&mut self, now: Now) {
-        let wait = self.retry.wait();
-        self.retry.repeat(now.mono);
-        self.has_late_answer |= self.retry.wait() == wait;
     }
 
     /// Turns have no bound: a liar may spoil every attempt in which one correct member does not send everything. A whole turn passes before
@@ -391,16 +409,21 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let best_rate = rate.max(it.best_rate);
         let fetching = self.fetching(now);
         let transfer = fetching.with_new_turn(now, Transfer { best_rate, kept, ..it });
-        fetching.wait_for_entries(now, fetching.retry.wait(), transfer);
+        fetching.wait_for_entries(now, transfer);
     }
 
-    /// A turn has brought no entries, but an earlier one has.
+    /// A turn has brought no entries.
     fn end_silent_turn<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
         it: Transfer,
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
+        let lateness = &mut self.fetching(now).lateness;
+        lateness.awaited = lateness.awaited.with(it.from);
+        if !it.has_entries {
+            return self.begin_again(now, false, out);
+        }
         let sources = self.decided.sources(self.me());
         let silent = it.silent.with(it.from);
         if silent.len() > faulty_among(sources) {
@@ -417,8 +440,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         transfer: Transfer,
         out: &mut GroupOutbox<'_, X>,
     ) {
-        let timeout = self.fetching(now).retry.wait();
-        self.fetching(now).wait_for_entries(now, timeout, transfer);
+        self.fetching(now).wait_for_entries(now, transfer);
         let request = Fetch { epoch: self.opening().epoch, after: transfer.after };
         out.out.push(Output::Fetch { to: transfer.from, request });
     }
@@ -432,11 +454,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         match self.fetcher.transfer() {
             Some(it) if now.mono < it.turn.ends => self.ask(now, it, out),
             Some(it) if it.after.index > it.turn.after => self.end_turn(now, it, out),
-            Some(it) if it.has_entries => return self.end_silent_turn(now, it, out),
-            Some(_) => {
-                let was_turn_short = self.fetching(now).has_late_answer;
-                return self.begin_again(now, was_turn_short, out);
-            }
+            Some(it) => return self.end_silent_turn(now, it, out),
             None => return self.install(now, out),
         }
         Ok(())
@@ -486,15 +504,14 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         (segment, entries): (Segment, &[Entry<S::Command>]),
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
-        let Some(transfer) = self.fetcher.transfer() else { return Ok(()) };
+        let Some(fetching) = &mut self.fetcher.fetching else { return Ok(()) };
+        fetching.lateness.hear(from, fetching.transfer.is_none_or(|it| it.from != from));
+        let Some(transfer) = fetching.transfer else { return Ok(()) };
         if from == transfer.from && segment.after.index > transfer.after.index {
             if !transfer.has_seen_gap {
                 self.ask(now, Transfer { has_seen_gap: true, ..transfer }, out);
             }
             return Ok(());
-        }
-        if from != transfer.from && segment.after == transfer.after && !transfer.has_entries {
-            self.fetching(now).note_late_answer(now);
         }
         let goal = transfer.goal;
         let is_wanted = from == transfer.from
