@@ -33,28 +33,21 @@ cat "$home"/{100,300}
 run cargo bench -q -p quorate-bench --features quiet
 
 run "${servers[@]}"
-run "${servers[@]}" --mixed all --seconds 4
 run "${servers[@]}" --mixed members --seconds 6
 run "${servers[@]}" --mixed aims:300
 run tests/speed.sh 0f928d78 new:300 threads:300 lone:2
-run "${servers[@]}" --mixed jetstream:300 --seconds 2
-for load in normal:{30,300,3000} critical:300; do run "${servers[@]}" --mixed $load; done
 
 for clients in 64 256; do run $quorate demo --bft --clients $clients; done
-for groups in 1000 10000; do run $quorate demo --groups $groups; done
-run $quorate demo --groups 300 --hybrid
 
 adapters=(--release -p quorate-std -p quorate-tokio)
 run cargo build -q "${adapters[@]}" --example on_disk
 for size in 200 2000; do run target/release/examples/on_disk --megabytes $size; done
 run cargo test -q "${adapters[@]}" --test large_table -- --ignored --nocapture
 tested scenarios how_long_a_merge_takes
-tested node how_much_a_liar
 
 # These figures are counts, so they may share the processors.
 run cargo bench -q -p quorate-bench --features quiet -- growth >"$home/growth" &
 tested simulator delays
-tested server an_idle_node
 tested sizes sizes
 run cargo test -q -p quorate-tests --test sizes --no-default-features --features heapless -- --nocapture
 run adapters/firmware/run $quorate

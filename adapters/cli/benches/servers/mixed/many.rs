@@ -94,7 +94,7 @@ pub(super) async fn run(
 /// Each row that has an aim.
 async fn aims(run: Run<'_>, groups: usize) -> Result<(), Failed> {
     // Its minute passes during the next rows.
-    let resting = memory::Resting::after_load(run, groups.div_ceil(10)).await?;
+    let resting = memory::Resting::after_load(run, groups).await?;
     let both = run.start_both(groups).await?;
     normal::new(run, &both, groups).await?;
     normal::on_threads(run, &both, groups).await?;
