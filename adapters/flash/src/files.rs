@@ -17,7 +17,7 @@
 
 use crate::Error;
 use crate::record::{HEADER, begins_area, mark};
-use crate::region::{CHUNK, Region, region_of};
+use crate::region::{Chunk, Region, region_of};
 use core::ops::RangeBounds;
 use embedded_storage::nor_flash::NorFlash;
 use quorate::member::{Input, Output, Receipt};
@@ -40,7 +40,7 @@ struct File {
     erased: u32,
     end: u32,
     /// The bytes that do not fill a slot yet, and zeros.
-    tail: [u8; CHUNK],
+    tail: Chunk,
     filled: usize,
 }
 
@@ -98,10 +98,13 @@ impl<D: NorFlash> Files<D> {
     pub fn read<'a>(&'a mut self, buffer: &'a mut [u8]) -> Result<[&'a [u8]; 2], Error<D::Error>> {
         let size = Region::<D>::SLOT as usize;
         let offsets = (0..self.region.length.saturating_mul(2)).step_by(size);
+        let Chunk(found) = &mut Chunk::default();
+        let found = found.get_mut(..size).unwrap_or_default();
         for (slot, offset) in buffer.chunks_exact_mut(size).zip(offsets) {
-            if !self.region.read_if_whole(0, offset, slot)? {
-                slot.fill(0xff);
+            if !self.region.read_if_whole(0, offset, found)? {
+                found.fill(0xff);
             }
+            slot.iter_mut().zip(&*found).for_each(|(to, from)| *to = *from);
         }
         self.contents(buffer)
     }
@@ -171,7 +174,7 @@ impl File {
 
     fn append<D: NorFlash>(&mut self, region: &mut Region<D>, bytes: &[u8]) -> Done<D> {
         for byte in bytes {
-            *self.tail.get_mut(self.filled).ok_or(Error::NotReady)? = *byte;
+            *self.tail.0.get_mut(self.filled).ok_or(Error::NotReady)? = *byte;
             self.filled = self.filled.saturating_add(1);
             if self.filled == Region::<D>::SLOT as usize {
                 self.write_tail(region)?;
@@ -185,8 +188,8 @@ impl File {
             self.write_tail(region)?;
         }
         if self.mark.is_none() && self.end > Files::<D>::FIRST {
-            let mut slot = [0; CHUNK];
-            slot[..HEADER].copy_from_slice(&mark());
+            let mut slot = Chunk::default();
+            slot.0[..HEADER].copy_from_slice(&mark());
             Files::<D>::MARKS.iter().try_for_each(|at| self.write(region, *at, &slot))?;
             self.mark = Some(0);
         }
@@ -201,9 +204,10 @@ impl File {
     }
 
     /// Writes a slot, and reads it again.
-    fn write<D: NorFlash>(&self, region: &mut Region<D>, at: u32, slot: &[u8; CHUNK]) -> Done<D> {
-        let (address, mut found) = (region.address(self.area, at), [0; CHUNK]);
-        let slot = slot.get(..Region::<D>::SLOT as usize).unwrap_or_default();
+    fn write<D: NorFlash>(&self, region: &mut Region<D>, at: u32, slot: &Chunk) -> Done<D> {
+        let address = region.address(self.area, at);
+        let Chunk(found) = &mut Chunk::default();
+        let slot = slot.0.get(..Region::<D>::SLOT as usize).unwrap_or_default();
         let found = found.get_mut(..slot.len()).unwrap_or_default();
         region.device.write(address, slot).map_err(Error::Device)?;
         let is_right = region.read_if_whole(self.area, at, found)? && found == slot;

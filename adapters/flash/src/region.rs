@@ -11,6 +11,11 @@ pub(crate) const CHUNK: usize = 32;
 /// How often a word must fail to read before it counts as torn.
 const ATTEMPTS: usize = 3;
 
+/// The buffer for each call of the driver. Some drivers need one at a multiple of four bytes, such as that of the nRF52840's QSPI.
+#[derive(Debug, Default)]
+#[repr(align(4))]
+pub(crate) struct Chunk(pub(crate) [u8; CHUNK]);
+
 /// The region of the device. Its areas have the numbers 0 and 1.
 #[derive(Debug)]
 pub(crate) struct Region<D> {
@@ -141,7 +146,7 @@ impl<D: NorFlash> Region<D> {
         area: u32,
         offset: u32,
     ) -> Result<Option<[u8; HEADER]>, Error<D::Error>> {
-        let mut bytes = [0xff; CHUNK];
+        let Chunk(bytes) = &mut Chunk([0xff; CHUNK]);
         let slot = bytes.get_mut(..Self::SLOT as usize).unwrap_or_default();
         if !self.read_if_whole(area, offset, slot)? {
             slot.fill(0);
@@ -180,7 +185,7 @@ impl<D: NorFlash> Region<D> {
         offset: u32,
         header: &[u8; HEADER],
     ) -> Result<(), Error<D::Error>> {
-        let mut bytes = [0; CHUNK];
+        let Chunk(bytes) = &mut Chunk::default();
         bytes.iter_mut().zip(header).for_each(|(to, from)| *to = *from);
         let slot = bytes.get(..Self::SLOT as usize).unwrap_or_default();
         self.device.write(self.address(area, offset), slot).map_err(Error::Device)
@@ -210,7 +215,7 @@ impl<D: NorFlash> Region<D> {
     pub(crate) fn copy(&mut self, end: &mut End, from: &Record) -> Result<Record, Error<D::Error>> {
         let header = Header { number: end.number, ..from.header };
         self.append_from(end, header, |stream| {
-            let mut buffer = [0; CHUNK];
+            let Chunk(buffer) = &mut Chunk::default();
             let mut offset = from.offset.saturating_add(Self::SLOT);
             let mut left = from.header.length as usize;
             while left > 0 && stream.failed.is_none() {
@@ -281,7 +286,7 @@ impl<D: NorFlash> Region<D> {
         record: &Record,
         take: &mut dyn FnMut(&[u8]),
     ) -> Result<bool, Error<D::Error>> {
-        let mut buffer = [0; CHUNK];
+        let Chunk(buffer) = &mut Chunk::default();
         let mut offset = record.offset.saturating_add(Self::SLOT);
         let mut left = record.header.length as usize;
         while left > 0 {
@@ -375,24 +380,24 @@ pub(crate) struct Stream<'a, D: NorFlash> {
     region: &'a mut Region<D>,
     area: u32,
     offset: u32,
-    buffer: [u8; CHUNK],
+    buffer: Chunk,
     filled: usize,
     failed: Option<Error<D::Error>>,
 }
 
 impl<'a, D: NorFlash> Stream<'a, D> {
     fn new(region: &'a mut Region<D>, area: u32, offset: u32) -> Self {
-        Self { region, area, offset, buffer: [0; CHUNK], filled: 0, failed: None }
+        Self { region, area, offset, buffer: Chunk::default(), filled: 0, failed: None }
     }
 
     fn write(&mut self) {
-        let bytes = self.buffer.get(..padded::<D>(self.filled)).unwrap_or_default();
+        let bytes = self.buffer.0.get(..padded::<D>(self.filled)).unwrap_or_default();
         let address = self.region.address(self.area, self.offset);
         if self.failed.is_none() && !bytes.is_empty() {
             self.failed = self.region.device.write(address, bytes).map_err(Error::Device).err();
         }
         self.offset = self.offset.saturating_add(CHUNK as u32);
-        self.buffer.fill(0);
+        self.buffer.0.fill(0);
         self.filled = 0;
     }
 
@@ -406,7 +411,7 @@ impl<'a, D: NorFlash> Stream<'a, D> {
 impl<D: NorFlash> Sink for Stream<'_, D> {
     fn put(&mut self, mut bytes: &[u8]) -> Result<(), NoRoom> {
         while !bytes.is_empty() {
-            let free = self.buffer.get_mut(self.filled..).unwrap_or_default();
+            let free = self.buffer.0.get_mut(self.filled..).unwrap_or_default();
             let (now, later) = bytes.split_at(free.len().min(bytes.len()));
             free.iter_mut().zip(now).for_each(|(to, from)| *to = *from);
             self.filled = self.filled.saturating_add(now.len());

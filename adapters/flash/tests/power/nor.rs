@@ -111,6 +111,7 @@ impl<const WORD: usize, const SECTOR: usize> ReadNorFlash for Nor<WORD, SECTOR> 
 
     fn read(&mut self, offset: u32, bytes: &mut [u8]) -> Result<(), Fault> {
         check_read(self, offset, bytes.len()).map_err(Fault::Misused)?;
+        assert_aligned(bytes);
         self.when_on()?;
         let offset = offset as usize;
         self.reads += 1;
@@ -148,6 +149,7 @@ impl<const WORD: usize, const SECTOR: usize> NorFlash for Nor<WORD, SECTOR> {
 
     fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), Fault> {
         check_write(self, offset, bytes.len()).map_err(Fault::Misused)?;
+        assert_aligned(bytes);
         for (nth, word) in bytes.chunks(WORD).enumerate() {
             let offset = offset as usize + nth * WORD;
             self.when_on()?;
@@ -168,6 +170,11 @@ impl<const WORD: usize, const SECTOR: usize> NorFlash for Nor<WORD, SECTOR> {
         }
         Ok(())
     }
+}
+
+/// As the QSPI of an nRF52840 demands.
+fn assert_aligned(buffer: &[u8]) {
+    assert!(buffer.as_ptr().addr().is_multiple_of(4), "the buffer is not at a multiple of four");
 }
 
 /// A flash that a driver and a test share.
