@@ -107,6 +107,24 @@ fn a_node_joins_and_restarts() {
 }
 
 #[test]
+fn a_dead_member_is_replaced_without_a_free_slot_and_with_the_shortest_commands() {
+    on_a_large_stack(|| {
+        let config = Group::config(4).with_limits(Limits { members: 4, batch_bytes: 176, ..BOARD });
+        assert_eq!(config.longest_command(), 48);
+        let group = &mut Group::new(&config, Data::with_rules(RulesNumber::NEWEST), 1).unwrap();
+        group.run(Span::secs(5));
+        cut_off(group, 1);
+        let [old, new] = [1, 5].map(NodeId::new);
+        group.add_host(new, Disk::default()).unwrap();
+        let request = Request::Replace { old, new, key: TestKeys::of(5).unwrap().public() };
+        assert_eq!(group.ask(CLIENTS - 1, &request), Ok(Outcome::Changed));
+        group.run(Span::secs(5));
+        cut_off(group, 2); // So each quorum needs the successor.
+        assert_eq!(add(group, Request::Critical), Outcome::Done(Response::Count(1)));
+    });
+}
+
+#[test]
 fn a_group_says_that_its_state_is_too_large_and_lets_it_shrink() {
     on_a_large_stack(|| {
         let config = Group::config(4).with_limits(Limits { members: 5, snapshot: 640, ..BOARD });

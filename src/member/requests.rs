@@ -8,6 +8,7 @@ use super::keys::hash;
 use super::tickets::Ticket;
 use super::{Config, Keys, PublicKey};
 use crate::bounded::List;
+use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::id::{ClientId, Digest, Index, NodeId};
 pub(super) use crate::limits::DECREE;
 use crate::limits::MOST;
@@ -169,6 +170,30 @@ pub(super) enum Change {
     Replace { old: NodeId, new: NodeId, key: PublicKey },
 }
 
+/// A group may allow commands of only 48 bytes, and a replacement needs all of them. So it has no tag, and its length tells it from the others.
+/// A change is always a whole command.
+impl Codec for Change {
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        match *self {
+            Self::Add(node, key) => (0_u8, node, key).encode(sink),
+            Self::Remove(node) => (1_u8, node).encode(sink),
+            Self::Replace { old, new, key } => (old, new, key).encode(sink),
+        }
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        if bytes.len() == size_of::<(NodeId, NodeId, PublicKey)>() {
+            let (old, new, key) = Codec::decode(bytes)?;
+            return Ok(Self::Replace { old, new, key });
+        }
+        match u8::decode(bytes)? {
+            0 => Codec::decode(bytes).map(|(node, key)| Self::Add(node, key)),
+            1 => NodeId::decode(bytes).map(Self::Remove),
+            _ => Err(Malformed),
+        }
+    }
+}
+
 /// A request to the council. An empty one asks for the client's last number.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct SignedDecree<P> {
@@ -185,7 +210,6 @@ impl_codec!(struct NeedEnd { after, newest, offset });
 impl_codec!(struct EndPart { begins, offset, length });
 impl_codec!(struct Attempt { client, number });
 impl_codec!(struct SignedDecree<P> { client, sequence, salt, decree, proof });
-impl_codec!(enum Change { 0 => Add(node, key), 1 => Remove(node), 2 => Replace { old, new, key } });
 impl_codec!(enum Verdict<R> { 0 => Applied(response), 1 => TooLong, 2 => Said(answer), 3 => Void, 4 => Last(number), 5 => Unfit(why) });
 impl_codec!(enum Unfit { 0 => Invalid, 1 => TooNew, 2 => Grows, 3 => WouldStop, 4 => NoQuery });
 impl_codec!(enum Guarantee { 0 => Linearizable, 1 => PossiblyStale, 2 => Certified });
