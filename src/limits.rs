@@ -11,6 +11,7 @@
 //! |---|---|---|
 //! | `QUORATE_MEMBERS` | [`Limits::members`] | 1 to 32 |
 //! | `QUORATE_ENTRIES` | [`Limits::entries`]; the batch and the window are at most as large. A [`Group`](crate::group::Group) [needs](Limits::entries_for_group) 56 | 16 to 65,536 |
+//! | `QUORATE_WINDOW` | [`WINDOW`](crate::group::WINDOW), usually an eighth of the entries; every request of a council has room for it | 6 to 256 |
 //! | `QUORATE_SESSIONS` | [`Limits::sessions`] | 1 to 4,096 |
 //! | `QUORATE_LEASES` | [`Limits::leases`] and [`Limits::lease_events`] | 1 to 16,384 |
 //! | `QUORATE_SNAPSHOT` | [`Limits::snapshot`], in bytes; a replica holds two | what a full table of leases needs, to 1,048,576 |
@@ -23,7 +24,7 @@
 //! | `QUORATE_SLOTS` | [`SLOTS`]; a hybrid group uses 4 | 4 to 16 |
 //! | `QUORATE_REQUESTS` | [`REQUESTS`] | 4 to 16 |
 //! | `QUORATE_PROOF` | the bytes of a [proof](crate::member::Keys::Proof), usually 64 | 1 to 512 |
-//! | `QUORATE_PAYLOAD` | the bytes of the signed requests that PBFT orders together, usually twice the least | 189 + a proof + 7 for each entry, or 44 + a proof + a command if that is more, to 65,536 |
+//! | `QUORATE_PAYLOAD` | the bytes of the signed requests that PBFT orders together, usually twice the least | 189 + a proof + 56 for each place of the window, or 44 + a proof + a command if that is more, to 65,536 |
 //! | `QUORATE_DOCUMENT` | [`DOCUMENT`] | 256 to 65,536 |
 //! | `QUORATE_VALUES` | [`VALUES`]; half of them are kept for changes of other members | 8 to 4,096 |
 //! | `QUORATE_PART` | [`PART`]; to merge, at least the members | 2 to the values |
@@ -295,7 +296,9 @@ pub const FRAME: usize =
 pub(crate) const PROOF: usize = chosen(option_env!("QUORATE_PROOF"), 64, 1, 512);
 
 /// How many uncommitted proposals a member of a hybrid group can report.
-pub(crate) const REPORTED: usize = if MOST.entries < 8 * 256 { MOST.entries / 8 } else { 256 };
+pub(crate) const REPORTED: usize =
+    by_backend(256, chosen(option_env!("QUORATE_WINDOW"), USUAL_WINDOW, 6, 256));
+const USUAL_WINDOW: usize = if ENTRIES < 8 * 256 { ENTRIES / 8 } else { 256 };
 
 /// The most bytes of such a report with its notes, without an allocator.
 const REPORT: usize = 96 + 56 * (REPORTED + 1);

@@ -32,6 +32,8 @@ const WEIGHT: usize = 64;
 const LONGEST_WAIT: u64 = 12;
 /// The most requests that wait: those of followers, and a batch each of clients and of the leader's own host. On a board they share one batch.
 const QUEUE: usize = by_backend(PROPOSALS + 2 * MOST.batch, MOST.batch);
+/// The most requests that are in the log and not applied. A board has few clients, so a longer log needs no more places.
+const LOGGED: usize = by_backend(LOG_ENTRIES, MOST.window);
 
 /// A client, with its session and the number of its command. The request to open a session has the number zero.
 type Waiter = (Caller, ClientId, u64);
@@ -50,7 +52,7 @@ pub(super) struct Waiting {
     has_gap: bool,
     /// Whether a command that is longer than [`COMMAND`] may wait, for the log or in it.
     pub(super) has_long: bool,
-    logged: Ring<(Index, Waiter), LOG_ENTRIES>,
+    logged: Ring<(Index, Waiter), LOGGED>,
     window: Window,
     #[cfg(feature = "alloc")]
     pub(super) commits: super::commits::Commits,
@@ -70,9 +72,9 @@ impl Waiting {
         self.held.len()
     }
 
-    /// How many requests may be in the log and not applied. A board has too few clients to need a bound.
+    /// How many requests may be in the log and not applied.
     fn most_logged(&self) -> usize {
-        if IS_INLINE { usize::MAX } else { self.window.bytes() as usize / WEIGHT }
+        if IS_INLINE { LOGGED } else { self.window.bytes() as usize / WEIGHT }
     }
 
     fn room(&self) -> usize {
