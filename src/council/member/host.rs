@@ -140,6 +140,16 @@ pub trait Host<S: StateMachine, P: Clone, Q> {
     fn write(&mut self, receipt: Option<Receipt>);
     /// Stores a state. The machine gets the checkpoint when that is durable.
     fn store(&mut self, council: &Council<S>, checkpoint: Checkpoint, state: &[u8]);
+    /// The same for a host that stores only what has changed. `former` is the newest state that the member holds.
+    fn store_after(
+        &mut self,
+        _former: Option<(Checkpoint, &[u8])>,
+        council: &Council<S>,
+        checkpoint: Checkpoint,
+        state: &[u8],
+    ) {
+        self.store(council, checkpoint, state);
+    }
     /// Whether a restart also gets the [`Record::Executed`] from before a [`Record::Image`], so that an image need not repeat them.
     fn keeps_executed(&self, _: &S) -> bool {
         false

@@ -188,7 +188,8 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             host.record(Record::Executed(&executed));
             host.write(None);
         }
-        host.store(&self.council, checkpoint, &bytes);
+        let former = self.states.values().next_back().map(|it| (it.0, &*it.1));
+        host.store_after(former, &self.council, checkpoint, &bytes);
         self.hold_state(checkpoint, bytes);
     }
 }

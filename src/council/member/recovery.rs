@@ -108,13 +108,29 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         &mut self,
         states: impl IntoIterator<Item = (Checkpoint, B)>,
     ) -> Result<(), Malformed> {
-        let stable = self.council.pbft().stable().checkpoint;
         for (checkpoint, bytes) in states {
-            // A state at the stable checkpoint's position with another digest is wrong. It was saved before the right one was fetched.
-            if checkpoint.index != stable.index || checkpoint == stable {
-                self.hold_state(checkpoint, List::copy_of(bytes.as_ref()).ok_or(Malformed)?);
-            }
+            self.replay_state(checkpoint, bytes.as_ref())?;
         }
+        self.resume_from_newest()
+    }
+
+    /// Takes one stored state, after the records of the log.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    pub(crate) fn replay_state(
+        &mut self,
+        checkpoint: Checkpoint,
+        bytes: &[u8],
+    ) -> Result<(), Malformed> {
+        let stable = self.council.pbft().stable().checkpoint;
+        // A state at the stable checkpoint's position with another digest is wrong. It was saved before the right one was fetched.
+        if checkpoint.index != stable.index || checkpoint == stable {
+            self.hold_state(checkpoint, List::copy_of(bytes).ok_or(Malformed)?);
+        }
+        Ok(())
+    }
+
+    /// Continues from the newest state that was [replayed](Self::replay_state).
+    pub(crate) fn resume_from_newest(&mut self) -> Result<(), Malformed> {
         if let Some((checkpoint, bytes)) = self.states.values().next_back() {
             self.council.recover(*checkpoint, bytes)?;
         }

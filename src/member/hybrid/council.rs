@@ -154,8 +154,19 @@ impl<K: Keys> Host<Constitution<K>, K::Proof, SignedDecree<K::Proof>> for Counci
     }
 
     fn store(&mut self, council: &Council<Constitution<K>>, checkpoint: Checkpoint, state: &[u8]) {
+        self.store_after(None, council, checkpoint, state);
+    }
+
+    fn store_after(
+        &mut self,
+        former: Option<(Checkpoint, &[u8])>,
+        council: &Council<Constitution<K>>,
+        checkpoint: Checkpoint,
+        state: &[u8],
+    ) {
         self.cx.journal.written.checkpoint = Some((self.own.ring.generation(), checkpoint));
-        self.own.last_state.record(checkpoint, state, council.state().has_rules_8(), self.cx);
+        let has_rules_8 = council.state().has_rules_8();
+        self.own.last_state.record(checkpoint, state, former, has_rules_8, self.cx);
     }
 
     /// A program with rules 7 reads only the names after the last image of the council.

@@ -8,7 +8,7 @@ use super::generations::Generations;
 use super::keyring::{Keyring, payload_digest};
 use super::messages::Errands;
 use super::seen::Seen;
-use super::states::{LastState, with_recent};
+use super::states::{LastState, read_recent};
 use super::{CouncilOf, Hybrid, Phase};
 use crate::bounded::{List, apart};
 use crate::certificates::{Bounds, Verify};
@@ -134,8 +134,11 @@ fn replay<K: Keys>(
             })?;
         }
     }
-    let floor = floor.map(|it| (it.proof.stable.checkpoint, &*it.state));
-    with_recent::<K>(records, floor, |states| member.resume(states))
+    if let Some(end) = floor {
+        member.replay_state(end.proof.stable.checkpoint, &end.state)?;
+    }
+    read_recent::<K>(records, |checkpoint, state| member.replay_state(checkpoint, state))?;
+    member.resume_from_newest()
 }
 
 pub(in crate::member) struct Seed<K> {
@@ -279,9 +282,11 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         self.council.write_image(None, &mut self.host.with(cx));
         self.host.last_state.forget();
         let has_rules_8 = self.constitution().has_rules_8();
-        self.council
-            .states()
-            .for_each(|it| self.host.last_state.record(it.0, &it.1, has_rules_8, cx));
+        let mut former = None;
+        for (checkpoint, state) in self.council.states() {
+            self.host.last_state.record(*checkpoint, state, former, has_rules_8, cx);
+            former = Some((*checkpoint, &**state));
+        }
         #[cfg(feature = "alloc")]
         self.former.iter().for_each(|it| it.record(cx));
         log::image(self.group.replica(), cx);

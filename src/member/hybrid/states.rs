@@ -1,15 +1,15 @@
 //! The records of the council's states.
 //!
 //! Each position has a checkpoint (C5), and a state has an answer for every client and all commands that wait. So from rules 8 on a record
-//! holds only the *difference* from the state of the record before it. A board writes whole states, and keeps no copy.
+//! holds only the *difference* from the state of the record before it. The council's member still holds that state, so the difference needs no copy.
 //!
 //! A record is the checkpoint, and then the state or [`MARK`] and pieces. A *piece* is some new bytes, and then a range of the former state.
 
 use super::keyring::state_digest;
 use crate::bounded::List;
 use crate::codec::{Codec, Malformed, NoRoom, Sink, take};
-use crate::council::member::SHORT_WINDOW;
-use crate::limits::{COUNCIL_STATE, IS_INLINE, by_backend};
+use crate::council::member::{SHORT_WINDOW, StateBytes};
+use crate::limits::{COUNCIL_STATE, by_backend};
 use crate::member::Keys;
 use crate::member::mode::Context;
 use crate::member::records::{Kind, Records};
@@ -20,57 +20,57 @@ use core::ops::Range;
 const MARK: [u8; 8] = [0xff; 8];
 /// The most differences in a row. A restart copies the state once for each.
 const CHAINED: u8 = 64;
-/// The length of the blocks of the former state that are looked for.
-const BLOCK: usize = 32;
-
-type State = List<u8, { by_backend(COUNCIL_STATE, 0) }>;
+/// The length of the blocks of the former state that are looked for. A board has short states, and flash that wears out.
+const BLOCK: usize = by_backend(32, 16);
 
 /// The state in the last record of the present file, if the next record may refer to it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-pub(super) struct LastState(List<Last, { !IS_INLINE as usize }>);
+pub(super) struct LastState(Option<Last>);
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 struct Last {
-    state: State,
+    checkpoint: Checkpoint,
     chained: u8,
 }
 
 impl LastState {
     /// Call this when an image or a council begins, because a restart reads no earlier record.
-    pub(super) fn forget(&mut self) {
-        self.0.clear();
+    pub(super) const fn forget(&mut self) {
+        self.0 = None;
     }
 
-    /// Writes a state. The next record may be a difference if the council `has_rules_8`.
+    /// Writes a state, as its difference from `former` if that is in the last record. The next record may be a difference if the council
+    /// `has_rules_8`.
     pub(super) fn record(
         &mut self,
         checkpoint: Checkpoint,
         state: &[u8],
+        former: Option<(Checkpoint, &[u8])>,
         has_rules_8: bool,
         cx: &mut Context<'_>,
     ) {
-        let base = self.0.pop().filter(|it| !IS_INLINE && it.chained < CHAINED);
-        match &base {
-            Some(base) => cx.record(
-                Kind::CouncilState,
-                encoding!(checkpoint; |sink| write_difference(&base.state, state, sink)),
-            ),
-            None => cx.record_with(Kind::CouncilState, encoding!(checkpoint), state),
+        let last = self.0.take().filter(|it| it.chained < CHAINED);
+        let chained = match (last, former) {
+            (Some(last), Some((at, former))) if last.checkpoint == at => {
+                cx.record(
+                    Kind::CouncilState,
+                    encoding!(checkpoint; |sink| write_difference(former, state, sink)),
+                );
+                last.chained.saturating_add(1)
+            }
+            _ => {
+                cx.record_with(Kind::CouncilState, encoding!(checkpoint), state);
+                0
+            }
         };
-        if has_rules_8
-            && !IS_INLINE
-            && let Some(state) = List::copy_of(state)
-        {
-            let chained = base.map_or(0, |it| it.chained.saturating_add(1));
-            let _ = self.0.push(Last { state, chained });
-        }
+        self.0 = has_rules_8.then_some(Last { checkpoint, chained });
     }
 }
 
 /// Where the blocks of a state begin, by their hashes. A collision only makes the difference longer.
 struct Blocks<'a> {
     state: &'a [u8],
-    starts: List<usize, { by_backend(2 * COUNCIL_STATE / BLOCK, 0) }>,
+    starts: List<usize, { 2 * COUNCIL_STATE / BLOCK }>,
 }
 
 impl<'a> Blocks<'a> {
@@ -138,11 +138,11 @@ fn write_difference(former: &[u8], mut state: &[u8], sink: &mut dyn Sink) -> Res
 }
 
 /// The state in a record that follows the one of `former`.
-fn read_state(former: &[u8], record: &[u8]) -> Result<State, Malformed> {
+fn read_state(former: &[u8], record: &[u8]) -> Result<StateBytes, Malformed> {
     let Some(mut pieces) = record.strip_prefix(&MARK) else {
         return List::copy_of(record).ok_or(Malformed);
     };
-    let mut state = State::new();
+    let mut state = StateBytes::new();
     while !pieces.is_empty() {
         let (new, start, length) = <(u32, u32, u32)>::decode(&mut pieces)?;
         let mut kept = former.get(start as usize..).ok_or(Malformed)?;
@@ -152,35 +152,30 @@ fn read_state(former: &[u8], record: &[u8]) -> Result<State, Malformed> {
     Ok(state)
 }
 
-/// Gives `resume` the state at the council's floor, and those of the last window in the order of their records.
-#[inline(always)]
-pub(super) fn with_recent<K: Keys>(
+/// Shows `each` the states of the last window, in the order of their records.
+#[cfg_attr(not(feature = "alloc"), inline(never))]
+pub(super) fn read_recent<K: Keys>(
     records: Records<'_>,
-    floor: Option<(Checkpoint, &[u8])>,
-    resume: impl FnOnce(&mut dyn Iterator<Item = (Checkpoint, &[u8])>) -> Result<(), Malformed>,
+    mut each: impl FnMut(Checkpoint, &[u8]) -> Result<(), Malformed>,
 ) -> Result<(), Malformed> {
     let all = records
         .of(Kind::CouncilState)
         .filter_map(|mut it| Some((Checkpoint::decode(&mut it).ok()?, it)));
     let newest = all.clone().map(|it| it.0.index).max().unwrap_or_default();
     let is_recent = |it: &Checkpoint| newest.above(it.index) <= SHORT_WINDOW.into();
-    if IS_INLINE {
-        return resume(&mut floor.into_iter().chain(all.filter(|it| is_recent(&it.0))));
-    }
     let older = all.clone().take_while(|it| !is_recent(&it.0)).enumerate();
     let last_whole = older.filter(|(_, it)| !it.1.starts_with(&MARK)).last().map_or(0, |it| it.0);
-    let mut recent = List::<_, { by_backend(usize::MAX, 0) }>::new();
-    let mut state = State::new();
+    let mut state = StateBytes::new();
     for (checkpoint, record) in all.skip(last_whole) {
         state = read_state(&state, record)?;
         if is_recent(&checkpoint) {
             if state_digest::<K>(&state) != checkpoint.state {
                 return Err(Malformed);
             }
-            let _ = recent.push((checkpoint, state.clone()));
+            each(checkpoint, &state)?;
         }
     }
-    resume(&mut floor.into_iter().chain(recent.iter().map(|it| (it.0, &*it.1))))
+    Ok(())
 }
 
 #[cfg(test)]
