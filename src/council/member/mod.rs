@@ -85,6 +85,8 @@ pub struct CouncilMember<S: StateMachine, P, Q> {
     payloads: Map<Digest, (Index, PayloadBytes), PAYLOADS>,
     /// How many payloads were written to the log since its last full image.
     logged: usize,
+    /// How many that image has. After a restart they count as `logged`.
+    imaged: usize,
     /// The newest waiting request of each client, with the digest by which the machine knows it.
     requests: Map<ClientId, (Digest, Q), SIGNED>,
     overflow: Overflow<S::Command, Q>,
@@ -141,6 +143,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             sizes,
             payloads: Map::new(),
             logged: 0,
+            imaged: 0,
             requests: Map::new(),
             overflow: Overflow::new(),
             executed: Executed::default(),

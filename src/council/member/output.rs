@@ -6,7 +6,7 @@ use super::{CouncilMember, Host, Packet, Record, SignedRequest, StateBytes};
 use crate::bounded::{List, Shared, apart};
 use crate::certificates::{Sign, Vault};
 use crate::id::{Members, View};
-use crate::limits::MOST;
+use crate::limits::{IS_INLINE, MOST};
 use crate::pbft::{Checkpoint, Message, Output, Phase, Receipt, Vote, Write};
 use crate::state_machine::StateMachine;
 
@@ -58,13 +58,18 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             self.note_position(value.digest, index);
         }
         let record = with_proof(&mut self.vault, write, host.signer());
-        if matches!(write, Write::Stable(_)) {
+        let is_stable = matches!(write, Write::Stable(_));
+        // An image repeats the window and the new-view message, and flash wears out. So a board waits until `make_room` needs one.
+        let defers_images = IS_INLINE && host.keeps_executed(self.council.state());
+        if is_stable && !defers_images {
             drop(record);
             self.drop_old(host);
-            self.compact_log(Some(receipt), host);
-        } else {
-            host.record(record);
-            host.write(Some(receipt));
+            return self.compact_log(Some(receipt), host);
+        }
+        host.record(record);
+        host.write(Some(receipt));
+        if is_stable {
+            self.drop_old(host);
         }
     }
 
@@ -165,6 +170,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         host: &mut impl Host<S, P, Q>,
     ) {
         self.logged = 0;
+        self.imaged = self.payloads.len();
         host.record(Record::Image);
         self.payloads.values().for_each(|(at, bytes)| host.record(Record::Payload(*at, bytes)));
         host.record(Record::Executed(&names(&mut self.executed)));

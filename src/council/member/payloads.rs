@@ -118,12 +118,12 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// meanwhile.
     pub(super) fn make_room(&mut self, host: &mut impl Host<S, P, Q>) {
         let many = WINDOWS.saturating_mul(self.council.pbft().config().slots as usize);
-        let before = self.payloads.len();
-        if before.max(self.logged) >= many {
+        if self.payloads.len().max(self.logged) >= many {
             self.payloads.retain(|it, _| is_needed(&self.council, *it));
         }
-        // A restart must have room for all payloads of the log.
-        if self.logged >= many || (IS_INLINE && self.payloads.len() < before) {
+        // A restart must have room for all payloads of the log. So on a board the log has fewer than `many`, or only those that are here.
+        let in_log = self.imaged.saturating_add(self.logged);
+        if self.logged >= many || (IS_INLINE && in_log >= many && in_log > self.payloads.len()) {
             self.compact_log(None, host);
         }
     }
