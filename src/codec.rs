@@ -12,7 +12,7 @@ mod lists;
 pub(crate) mod serde_bytes;
 
 pub(crate) use declare::serde_as_bytes;
-pub(crate) use lists::encode_list;
+pub(crate) use lists::{decode_length, encode_list};
 
 /// Receives encoded bytes in order. After a sink has failed, it is not used again.
 pub trait Sink {

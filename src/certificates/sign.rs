@@ -43,7 +43,7 @@ pub trait Sign<P: Clone>: Name {
     }
 
     /// Signs a new-view message. `None` if it has more view-change messages than a group can have members.
-    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    #[cfg_attr(not(feature = "alloc"), inline(always))]
     fn sign_new_view<'a>(
         &self,
         view: View,

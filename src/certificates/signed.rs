@@ -5,6 +5,7 @@
 //! order of the set.
 
 use crate::bounded::List;
+use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::id::{Digest, Members, Slot, View};
 use crate::impl_codec;
 use crate::limits::{MOST, SLOTS};
@@ -151,4 +152,27 @@ impl_codec!(struct Certificate<P> { signatures });
 impl_codec!(struct SignedStable<P> { stable, certificate });
 impl_codec!(struct Proofs<P> { stable, claims });
 impl_codec!(struct SignedViewChange<P> { change, proofs });
-impl_codec!(struct SignedNewView<P> { from, view, changes, proofs, signature });
+
+impl<P: Codec> Codec for SignedNewView<P> {
+    #[inline]
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        self.from.encode(sink)?;
+        self.view.encode(sink)?;
+        self.changes.encode(sink)?;
+        self.proofs.encode(sink)?;
+        self.signature.encode(sink)
+    }
+
+    /// This is the longest message. Each list that a function returned would be on a board's stack three times.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        let from = Slot::decode(bytes)?;
+        let view = View::decode(bytes)?;
+        let mut changes = List::new();
+        changes.decode_in_place(bytes)?;
+        let mut proofs = List::new();
+        proofs.decode_in_place(bytes)?;
+        let signature = P::decode(bytes)?;
+        Ok(Self { from, view, changes, proofs, signature })
+    }
+}

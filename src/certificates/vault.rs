@@ -368,6 +368,7 @@ impl<P: Clone> Vault<P> {
     /// The two messages by which a member has convicted itself. To be called when the machine accuses the
     /// member, before anything more is stored.
     #[must_use]
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub fn accusation(&self, evidence: &Evidence) -> Option<Accusation<P>> {
         let share = self.shares.get(&evidence.by())?;
         let said = |what: Message| share.said(evidence.by(), what);
@@ -392,7 +393,7 @@ impl<P: Clone> Vault<P> {
                 is_it.then_some(Accusation::NewViews(first, second))?
             }
         };
-        Some(accusation).filter(Accusation::is_sound)
+        if accusation.is_sound() { Some(accusation) } else { None }
     }
 
     /// How many signatures are stored.

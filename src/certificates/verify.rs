@@ -66,6 +66,12 @@ pub trait Verify<P>: Name {
 
     /// Checks a new-view message, which only the primary of its view may send.
     fn check_new_view(&self, it: SignedNewView<P>) -> Result<Checked<SignedNewView<P>>, Rejected> {
+        self.verify_new_view(&it)?;
+        Ok(Checked(it))
+    }
+
+    /// The same check, which leaves the message where it is.
+    fn verify_new_view(&self, it: &SignedNewView<P>) -> Result<(), Rejected> {
         let (bounds, mut senders) = (self.bounds(), Members::NONE);
         if primary_among(bounds.members, it.view) != Some(it.from)
             || it.proofs.len() != it.changes.len()
@@ -80,12 +86,12 @@ pub trait Verify<P>: Name {
             bounds.is_sound(change, proofs)?;
         }
         bounds.are_enough(senders)?;
-        self.check_primary(&it)?;
+        self.check_primary(it)?;
         for ((from, change), (signature, proofs)) in it.changes.iter().zip(it.proofs.iter()) {
             self.check_certified([(Statement::ViewChange(change), *from, signature)].into_iter())?;
             self.check_certified(all_in(change, proofs))?;
         }
-        Ok(Checked(it))
+        Ok(())
     }
 
     /// Checks the proof of a checkpoint. The checkpoint with which the council began needs none.

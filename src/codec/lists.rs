@@ -22,10 +22,20 @@ fn encode_long<S: Sink + ?Sized>(length: usize, sink: &mut S) -> Result<(), NoRo
 }
 
 #[inline]
-fn decode_length(bytes: &mut &[u8]) -> Result<usize, Malformed> {
+pub(crate) fn decode_length(bytes: &mut &[u8]) -> Result<usize, Malformed> {
     match u8::decode(bytes)? {
         LONG => Some(u32::decode(bytes)? as usize).filter(|it| *it >= LONG.into()).ok_or(Malformed),
         short => Ok(short.into()),
+    }
+}
+
+impl<T: Codec, const N: usize> List<T, N> {
+    /// Replaces the elements by those of an encoded list. The stack holds one element meanwhile, and no second list.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    pub(crate) fn decode_in_place(&mut self, bytes: &mut &[u8]) -> Result<(), Malformed> {
+        self.clear();
+        (0..decode_length(bytes)?)
+            .try_for_each(|_| self.push(T::decode(bytes)?).map_err(|_| Malformed))
     }
 }
 

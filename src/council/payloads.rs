@@ -1,7 +1,7 @@
 //! The payloads of the positions in the window.
 
 use super::request::{Batch, Request};
-use crate::bounded::Map;
+use crate::bounded::{Map, apart};
 use crate::id::Digest;
 use crate::limits::SLOTS;
 
@@ -34,9 +34,10 @@ impl<C: Clone> Payloads<C> {
         if self.payloads.get(&digest).is_some() {
             return true;
         }
-        let mut batch = Batch::new();
-        let fits = batch.extend(requests).is_ok();
-        fits && self.payloads.insert(digest, batch).is_ok()
+        // The batch is filled in its place, so the stack of a board need not hold it.
+        requests.len() <= crate::limits::MOST.batch
+            && apart(|| self.payloads.insert(digest, Batch::new()).is_ok())
+            && self.payloads.get_mut(&digest).is_some_and(|it| it.extend(requests).is_ok())
     }
 
     /// Discards a payload.

@@ -2,9 +2,11 @@
 //! lacks something.
 
 use super::compact::{NEW_FORM, is_new_form};
+use super::stage::Stage;
 use super::{Document, Dot, Value, VersionVector};
 #[cfg(feature = "serde")]
 use super::{Part, Wanted};
+use crate::bounded::apart;
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
 use crate::limits::{HELD, PART, VALUES};
@@ -56,7 +58,10 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Codec for Document<K, T> {
             let (newest, begun, limit): (Stamp, Stamp, u32) = Codec::decode(bytes)?;
             document.begun = begun;
             (document.newest, document.history) = (newest, Codec::decode(bytes)?);
-            document.stage = Codec::decode(bytes)?;
+            let has_stage = bool::decode(bytes)?;
+            if has_stage {
+                apart(|| Stage::decode_into(&mut document.stage, bytes))?;
+            }
             (highest..=Dot::LATEST).contains(&newest)
                 && document.set_limit(limit as usize)
                 && document

@@ -244,7 +244,20 @@ impl<K: Codec + Clone, T: Codec + Clone> Codec for Stage<K, T> {
     }
 
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-        let (mut stage, mut last) = (Self::new(Cursor::decode(bytes)?), None);
+        let mut place = None;
+        Self::decode_into(&mut place, bytes)?;
+        place.ok_or(Malformed)
+    }
+}
+
+impl<K: Codec + Clone, T: Codec + Clone> Stage<K, T> {
+    /// Decodes a stage in its place. A stage is half of a document, and a board's stack would hold three.
+    pub(super) fn decode_into(
+        place: &mut Option<Self>,
+        bytes: &mut &[u8],
+    ) -> Result<(), Malformed> {
+        let stage = place.insert(Self::new(Cursor::decode(bytes)?));
+        let mut last = None;
         stage.forgotten = Codec::decode(bytes)?;
         Dots::decode_all(bytes, |dots, bytes| {
             let dot = dots.decode(bytes)?;
@@ -257,6 +270,6 @@ impl<K: Codec + Clone, T: Codec + Clone> Codec for Stage<K, T> {
         let written = stage.values.iter().filter(|it| it.1.is_some()).map(|it| Dot::of(*it.0));
         let is_sound =
             written.chain(stage.removals.iter().map(|it| it.0)).all(|it| stage.cursor.owed.has(it));
-        if is_sound { Ok(stage) } else { Err(Malformed) }
+        if is_sound { Ok(()) } else { Err(Malformed) }
     }
 }

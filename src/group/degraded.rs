@@ -168,10 +168,10 @@ impl<S: Mergeable> Degraded<S> {
 
     #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(crate) fn restore(&mut self, state: &S, document: &mut Document<S::Place, S::Data>) {
-        let mut copy = state.clone();
-        core::mem::swap(copy.document_mut(), document);
-        copy.document_changed();
-        self.copy = Some(Copied::new(copy, state.document()));
+        let copy = self.copy.insert(Copied::around(state.clone(), Index::ZERO));
+        core::mem::swap(copy.state.document_mut(), document);
+        copy.state.document_changed();
+        copy.take_as_recorded(state.document());
     }
 
     /// Tells the machine after a restart up to which entry the log may contain changes of this member: the last entry of the log,
@@ -380,7 +380,7 @@ impl<S: Mergeable> Degraded<S> {
         match message {
             Message::Part(part) if present.leads => {
                 let room = || self.gauge.room(now, present, beside);
-                return self.merger.take(now, log, from, part, room, out);
+                return apart(|| self.merger.take(now, log, from, part, room, out));
             }
             Message::Part(_) => {}
             Message::Ask { wanted, .. } if present.leads => {
@@ -399,6 +399,21 @@ impl<S: Mergeable> Degraded<S> {
                 }
             }
         }
+        self.exchange_with(now, present, beside, from, message, out);
+    }
+
+    /// Lets the copy answer another member's question, or take over its part.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    fn exchange_with<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(
+        &mut self,
+        now: Instant,
+        present: &Present<'_, S>,
+        beside: &Beside<'_>,
+        from: Slot,
+        message: &Message<S::Place, S::Data>,
+        out: &mut X,
+    ) {
+        let log = present.state.document();
         let is_for_log = matches!(message, Message::Ask { wanted, .. } if wanted.is_for_log());
         if is_for_log && self.holds_back(now, present, beside, out) {
             return;
@@ -529,7 +544,7 @@ impl<S: Mergeable> Degraded<S> {
             if !present.leads {
                 self.exchange.set_peers(present.others);
                 let mut split = Split { out, has_joined: false, part: None };
-                self.exchange.ask(now, copy.state.document(), &mut split);
+                apart(|| self.exchange.ask(now, copy.state.document(), &mut split));
             }
         }
         if self.next_note().is_some_and(|at| at <= now) {
@@ -540,6 +555,12 @@ impl<S: Mergeable> Degraded<S> {
             self.merge(now, present, beside, out);
         }
         self.leads = present.leads;
+        self.release_durable(out);
+    }
+
+    /// Outputs the parts and the answers whose records have become durable.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    fn release_durable<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(&mut self, out: &mut X) {
         let durable = |held: &Held| held.iter().find(|it| it.1.0 <= self.stored).map(|it| *it.0);
         while let Some(to) = durable(&self.held) {
             if let Some(Ok(part)) = self.held.remove(&to).map(|it| decode_all(&it.1)) {

@@ -43,7 +43,11 @@ struct Commands<C> {
 }
 
 impl<C, R: Clone> Effects<C, R> {
-    pub(super) const NONE: Self = Self { responses: List::new(), commands: List::new() };
+    /// As a constant, this would keep the state beside it from being made in its place.
+    #[inline(always)]
+    pub(super) const fn new() -> Self {
+        Self { responses: List::new(), commands: List::new() }
+    }
 
     /// Notes the responses in this session from now on.
     pub(super) fn watch(&mut self, session: ClientId) {

@@ -19,7 +19,7 @@ use super::config::FIRST_RULES;
 use super::effects::Effects;
 use super::requests::Unfit;
 use crate::bounded::{List, SharedBytes};
-use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, digest};
+use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, decode_length, digest, take};
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Index, Members};
 use crate::limits::{DOCUMENT, IS_INLINE, LONG_COMMAND};
@@ -37,7 +37,8 @@ pub(super) type CommandBytes = List<u8, LONG_COMMAND>;
 /// The same in the log, where a proposal, a request and an entry share them.
 pub(super) type SharedCommand = SharedBytes<LONG_COMMAND>;
 /// The encoding of a merge.
-pub(super) type LongBytes = List<u8, { 2 * DOCUMENT }>;
+pub(super) type LongBytes = List<u8, LONG>;
+const LONG: usize = 2 * DOCUMENT;
 
 /// Begins a snapshot with an edition. No list of pieces begins like this, so a program with rules 7 refuses the snapshot.
 const NUMBERED: [u8; 5] = [0xff, 0, 0, 0, 0];
@@ -132,7 +133,7 @@ impl<S: State> Encoded<S> {
             edition: Edition::new(FIRST_RULES, 1),
             has_liars: false,
             is_outdated: false,
-            effects: Effects::NONE,
+            effects: Effects::new(),
         }
     }
 
@@ -184,7 +185,12 @@ impl<S: State> Encoded<S> {
     /// Reads a command of the log. `is_checked` says that from rules 8 on a correct member has admitted these bytes.
     #[cfg_attr(feature = "alloc", inline(always))]
     fn read(&mut self, bytes: &[u8], is_checked: bool) -> Option<S::Command> {
-        let command = Self::decode(bytes);
+        self.accept(Self::decode(bytes), is_checked)
+    }
+
+    /// The same with the result of decoding them.
+    #[cfg_attr(feature = "alloc", inline(always))]
+    fn accept(&mut self, command: Option<S::Command>, is_checked: bool) -> Option<S::Command> {
         if !(is_checked && self.skips_nothing()) {
             return command.filter(|it| self.allows(it));
         }
@@ -209,14 +215,23 @@ impl<S: State> Encoded<S> {
             Command::Piece { of, offset, is_last, ref bytes } => {
                 self.pieces.truncate(offset as usize);
                 self.pieces.extend(bytes).ok()?;
-                // If a piece was lost, the leader sends the whole merge again.
-                let whole = is_last
-                    .then(|| core::mem::take(&mut self.pieces))
-                    .filter(|it| digest(it) == of)?;
-                self.read(&whole, !self.has_liars)
+                if is_last { self.take_merge(of) } else { None }
             }
             Command::Raise(to) => self.raise(to),
         }
+    }
+
+    /// The merge in the pieces, if they have this digest. If a piece was lost, the leader sends the whole merge again.
+    #[inline(never)]
+    fn take_merge(&mut self, of: u64) -> Option<S::Command> {
+        let command = if digest(&self.pieces) == of {
+            self.accept(Self::decode(&self.pieces), !self.has_liars)
+        } else {
+            None
+        };
+        self.pieces.clear();
+        self.pieces.shrink();
+        command
     }
 
     fn due_command(&self) -> Option<(Stamp, S::Command)> {
@@ -395,12 +410,14 @@ impl<S: State> StateMachine for Encoded<S> {
     /// The replica has checked the digest of these bytes. So if the user's state refuses them, another program has written them.
     fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
         let edition = self.edition_in(&mut bytes)?;
-        let pieces = Codec::decode(&mut bytes)?;
+        let length = Some(decode_length(&mut bytes)?).filter(|it| *it <= LONG).ok_or(Malformed)?;
+        let pieces = take(&mut bytes, length)?;
         self.inner.restore(bytes).inspect_err(|Malformed| self.is_outdated = true)?;
         self.inner.set_group_version(edition.version);
         self.effects.note_restore();
-        self.pieces = pieces;
         self.edition = edition;
-        Ok(())
+        self.pieces.clear();
+        self.pieces.shrink();
+        self.pieces.extend(pieces).map_err(|_| Malformed)
     }
 }

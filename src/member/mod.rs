@@ -186,8 +186,9 @@ impl<M: Mode> Member<M> {
         if let Some(source) = start.backup {
             return Self::restore(now, Start { backup: None, ..start }, &source, files);
         }
-        let parts = (start.config, start.node, start.random, start.keys);
-        let (own, found, seed) = Self::prepare(now, parts, &start.state, files)?;
+        let (own, found) =
+            Self::open((start.config, start.node, start.random), &start.state, files)?;
+        let seed = Self::prepare(now, &own, start.keys, found.records)?;
         let mut member = Self::assemble(now, (own, &found), seed, start.state);
         member.read(now, found.records)?;
         Ok(member)
@@ -209,38 +210,42 @@ impl<M: Mode> Member<M> {
         if start.backup.is_some() {
             return Self::recover(now, start, files).map(|it| place.write(it));
         }
-        let parts = (start.config, start.node, start.random, start.keys);
-        let prepared = Self::prepare(now, parts, &start.state, files);
-        let (member, records) = Self::put(place, now, prepared, start.state)?;
+        let opened = Self::open((start.config, start.node, start.random), &start.state, files);
+        let seed = match &opened {
+            Ok((own, found)) => Self::prepare(now, own, start.keys, found.records),
+            Err(error) => Err(*error),
+        };
+        let (member, records) = Self::put(place, now, opened, seed, start.state)?;
         crate::bounded::apart(|| member.read(now, records))?;
         Ok(member)
     }
 
-    /// Takes the error too: a caller that might drop the state would keep another copy of it on the stack.
+    /// Takes the errors too: a caller that might drop the state would keep another copy of it on the stack.
     #[inline(never)]
     fn put<'a, 'b>(
         place: &'a mut MaybeUninit<Self>,
         now: Now,
-        prepared: Result<(Own, Found<'b>, M::Seed), RecoverError>,
+        opened: Result<(Own, Found<'b>), RecoverError>,
+        seed: Result<M::Seed, RecoverError>,
         state: M::State,
     ) -> Result<(&'a mut Self, Records<'b>), RecoverError> {
-        let (own, found, seed) = prepared?;
+        let (own, found) = opened?;
+        let seed = seed?;
         Ok((place.write(Self::assemble(now, (own, &found), seed, state)), found.records))
     }
 
     #[inline(never)]
-    fn prepare<'a>(
+    fn prepare(
         now: Now,
-        (config, node, random, keys): (Config, NodeId, u64, Option<M::Keys>),
-        state: &M::State,
-        files: [&'a [u8]; 2],
-    ) -> Result<(Own, Found<'a>, M::Seed), RecoverError> {
-        let (own, found) = Self::open((config, node, random), state, files)?;
-        M::prepare(now, &own, keys, found.records).map(|seed| (own, found, seed))
+        own: &Own,
+        keys: Option<M::Keys>,
+        records: Records<'_>,
+    ) -> Result<M::Seed, RecoverError> {
+        M::prepare(now, own, keys, records)
     }
 
     /// Checks the configuration, and that the files are those of this member.
-    #[inline(always)]
+    #[inline(never)]
     fn open<'a>(
         (config, node, random): (Config, NodeId, u64),
         state: &M::State,

@@ -251,6 +251,7 @@ impl Pbft {
         Ok(Self::checked(config))
     }
 
+    #[cfg_attr(not(feature = "alloc"), inline(always))]
     pub(crate) fn checked(config: Config) -> Self {
         let low = config.floor.index;
         Self {

@@ -168,6 +168,7 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Receives a snapshot whose bytes are certified, and outputs that it must be stored.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(crate) fn receive_certified<X: Outbox<Output> + ?Sized>(
         &mut self,
         bytes: &[u8],

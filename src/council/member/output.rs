@@ -34,7 +34,9 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             Output::Want { value, .. } => drop(self.wanted.push(value.digest)),
             Output::Accuse(evidence) => {
                 apart(|| {
-                    self.vault.accusation(&evidence).into_iter().for_each(|it| host.accuse(it));
+                    if let Some(accusation) = self.vault.accusation(&evidence) {
+                        host.accuse(accusation);
+                    }
                 });
             }
             Output::Left { next } => {
@@ -111,7 +113,6 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// Signs and stores the new-view message, if this member is the primary and has just begun a view. This
     /// comes before the first write of the step. That write may be a full image, which already says that the
     /// view has begun, and no later write may survive a crash.
-    #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn sign_new_view(&mut self, key: &impl Sign<P>) {
         let pbft = self.council.pbft();
         let view = pbft.view();
@@ -120,6 +121,12 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             return;
         }
         self.sign_view_change(key);
+        self.sign_chosen(view, key);
+    }
+
+    /// Signs and stores the new-view message with the view-change messages that the machine has chosen.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    fn sign_chosen(&mut self, view: View, key: &impl Sign<P>) {
         let pbft = self.council.pbft();
         let chosen =
             pbft.chosen().filter_map(|(slot, _)| self.vault.view_change(*slot).map(|it| &**it));

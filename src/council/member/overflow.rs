@@ -32,6 +32,7 @@ impl<C, Q> Overflow<C, Q> {
     }
 
     /// A client that asks again keeps its place.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn push(&mut self, from: Slot, request: CheckedRequest<C, Q>, is_from_member: bool) {
         let (client, sequence) = (request.request.client, request.request.sequence);
         self.last_ticket = self.last_ticket.wrapping_add(1);
@@ -46,11 +47,13 @@ impl<C, Q> Overflow<C, Q> {
         }
     }
 
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn pop(&mut self) -> Option<Sent<C, Q>> {
         let client = self.waiting.first()?.1.1.request.client;
         self.remove(client).map(|it| it.1)
     }
 
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn remove(&mut self, client: ClientId) -> Option<(Place, Sent<C, Q>)> {
         let place = self.places.remove(&client)?;
         Some((place, self.waiting.remove(&place)?))

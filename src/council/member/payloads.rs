@@ -7,6 +7,7 @@ use crate::bounded::List;
 use crate::council::{Council, Input};
 use crate::id::{Digest, Index, Members, Slot};
 use crate::limits::{IS_INLINE, SLOTS};
+use crate::pbft::Verified;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now};
 
@@ -144,18 +145,22 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
                 // The last step has begun the view.
                 return;
             }
-            let Some(change) = self.vault.view_change(slot).cloned() else { continue };
+            let Some(change) = self.vault.view_change(slot).map(|it| it.change.what.clone()) else {
+                continue;
+            };
             let pbft = self.council.pbft();
             let (low, enough) = (pbft.stable().checkpoint.index, pbft.config().weak_quorum());
             let is_missing = |it: &Digest| {
                 let is_here = *it == Digest::NULL || self.payloads.get(it).is_some();
                 !is_here && pbft.claimants(*it).len() < enough
             };
-            let claims = change.verified().message().claims.iter().filter(|it| it.index > low);
+            let claims = change.claims.iter().filter(|it| it.index > low);
             let missing =
                 List::<_, SLOTS>::first_of(claims.map(|it| it.value.digest).filter(is_missing));
             if missing.is_empty() {
-                let input = Input::ViewChange { change: change.verified(), is_here: true };
+                // The vault holds only checked messages, each under the slot of its signer.
+                let change = Verified::attest(slot, &change);
+                let input = Input::ViewChange { change, is_here: true };
                 // Only a machine that has stopped refuses this input.
                 let _ = self.step(now, input, host);
             }

@@ -1,7 +1,7 @@
 //! Restores a member from its records. The host gives those of the log in the order of their writing, and then the states.
 
 use super::{CouncilMember, LastRequest, SignedRequest};
-use crate::bounded::{List, Shared, apart};
+use crate::bounded::{List, Shared};
 use crate::certificates::{
     Certificate, Checked, Rejected, Sign, SignedNewView, SignedPrepared, SignedStable, Verify,
 };
@@ -54,14 +54,30 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     }
 
     /// Restores a write of the machine, and puts its signatures back into the vault.
-    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub fn replay(
         &mut self,
         record: (Write, Option<Certificate<P>>, Option<SignedNewView<P>>),
         signer: &impl Sign<P>,
         verifier: &impl Verify<P>,
     ) -> Result<(), ReplayError> {
-        let at = match record.0 {
+        let (write, certificate, new_view) = record;
+        self.replay_write(write, certificate, signer, verifier)?;
+        if let (Write::Entered { .. }, Some(it)) = (write, new_view) {
+            self.replay_new_view(verifier.check_new_view(it).map_err(ReplayError::Proof)?);
+        }
+        Ok(())
+    }
+
+    /// The same without the new-view message, which takes much of a board's stack.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    pub(crate) fn replay_write(
+        &mut self,
+        write: Write,
+        certificate: Option<Certificate<P>>,
+        signer: &impl Sign<P>,
+        verifier: &impl Verify<P>,
+    ) -> Result<(), ReplayError> {
+        let at = match write {
             Write::Accepted { index, .. } => index,
             Write::Prepared(prepared) => prepared.index,
             _ => Index::ZERO,
@@ -69,23 +85,19 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         if at > self.council.pbft().high() {
             return Err(ReplayError::Window);
         }
-        self.council.replay(&record.0);
+        self.council.replay(&write);
         // The vault refuses what is older than what it has, which does no harm.
-        match record {
-            (Write::Accepted { value, .. }, ..) => _ = self.note_position(value.digest, at),
-            (Write::Prepared(prepared), Some(certificate), _) => {
+        match (write, certificate) {
+            (Write::Accepted { value, .. }, _) => _ = self.note_position(value.digest, at),
+            (Write::Prepared(prepared), Some(certificate)) => {
                 let it = verifier.check_prepared(SignedPrepared { prepared, certificate });
                 let _ = self.vault.keep_prepared(it.map_err(ReplayError::Proof)?);
             }
-            (Write::Stable(stable), Some(certificate), _) => {
+            (Write::Stable(stable), Some(certificate)) => {
                 let it = verifier.check_stable(SignedStable { stable, certificate });
                 let _ = self.vault.keep_stable(it.map_err(ReplayError::Proof)?);
             }
-            (Write::Entered { .. }, _, Some(it)) => {
-                apart(|| verifier.check_new_view(it).map(|it| self.replay_new_view(it)))
-                    .map_err(ReplayError::Proof)?;
-            }
-            (Write::Left { view }, ..) => {
+            (Write::Left { view }, _) => {
                 // Now, because a later checkpoint removes the certificates that this message needs.
                 self.sign_view_change(signer);
                 self.vault.enter(view);

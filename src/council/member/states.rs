@@ -4,10 +4,10 @@
 //! earlier releases ask for a long state in numbered parts of a fixed length.
 
 use super::{CouncilMember, Host, Packet, Served, SignedRequest, StateBytes};
-use crate::bounded::List;
+use crate::bounded::{List, apart};
 use crate::council::Input;
 use crate::id::{Digest, Index, Members, Slot};
-use crate::limits::IS_INLINE;
+use crate::limits::{COUNCIL_STATE, IS_INLINE};
 use crate::pbft::Checkpoint;
 use crate::state_machine::StateMachine;
 use crate::time::Now;
@@ -95,8 +95,10 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         bytes: &[u8],
         host: &mut impl Host<S, P, Q>,
     ) {
-        if let Some(bytes) = List::copy_of(bytes) {
-            self.restore(now, checkpoint, bytes, host);
+        if bytes.len() <= COUNCIL_STATE
+            && self.feed(now, Input::Restore { checkpoint, bytes }, host)
+        {
+            apart(|| List::copy_of(bytes).map(|it| self.keep_state(checkpoint, it, host)));
         }
     }
 
@@ -113,7 +115,8 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         self.states.values()
     }
 
-    /// Gives the machine a state that was fetched.
+    /// Gives the machine a state that was fetched in chunks.
+    #[cfg(feature = "alloc")]
     pub(super) fn restore(
         &mut self,
         now: Now,

@@ -33,17 +33,22 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// have taken long.
     pub fn go_on(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
         self.fetch_claimed(now, host);
-        while self.council.waiting() < REQUESTS
-            && let Some((from, request)) = self.overflow.pop()
-        {
-            self.take_request(now, from, request, host);
-        }
+        self.take_overflow(now, host);
         loop {
             if let Some(digest) = self.wanted.pop() {
                 self.load_payload(now, digest, host);
             } else if self.council.has_more() || !self.propose(now, host) {
                 return;
             }
+        }
+    }
+
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    fn take_overflow(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
+        while self.council.waiting() < REQUESTS
+            && let Some((from, request)) = self.overflow.pop()
+        {
+            self.take_request(now, from, request, host);
         }
     }
 

@@ -3,6 +3,7 @@
 use super::hosting::Obstacle;
 use super::spent::Spent;
 use super::{Degraded, Output, Present};
+use crate::bounded::apart;
 use crate::crdt::{Delta, Document, Error, Part, VersionVector};
 use crate::id::Index;
 use crate::machine::Outbox;
@@ -34,27 +35,35 @@ pub(super) struct Copied<S> {
 }
 
 impl<S: Mergeable> Copied<S> {
-    /// The copy whose document is on the disk.
-    pub(super) fn new(mut state: S, log: &Document<S::Place, S::Data>) -> Self {
-        let document = state.document_mut();
-        let (recorded, is_recorded_as_copy) = (document.seen().clone(), document.has_third_rules());
-        document.copy_of(log);
-        let none = VersionVector::new();
-        let safe = recorded.safe_part(&none, log.seen(), &none);
-        let noted = Spent::in_note(document.note());
+    /// A copy that [`take_as_recorded`](Self::take_as_recorded) completes in its place. So a board's stack holds no second state.
+    #[inline(always)]
+    pub(super) const fn around(state: S, applied: Index) -> Self {
         Self {
             state,
-            applied: Index::ZERO,
-            bytes: noted.bytes,
-            earlier: noted.time,
-            noted,
+            applied,
+            bytes: 0,
+            earlier: Span::ZERO,
+            noted: Spent::NOTHING,
             overfills_log: false,
             obstacle: None,
             kept_until: Instant::ORIGIN,
-            recorded,
-            is_recorded_as_copy,
-            safe,
+            recorded: VersionVector::new(),
+            is_recorded_as_copy: false,
+            safe: VersionVector::new(),
         }
+    }
+
+    /// Notes that the present document is on the disk.
+    pub(super) fn take_as_recorded(&mut self, log: &Document<S::Place, S::Data>) {
+        let document = self.state.document_mut();
+        self.recorded = document.seen().clone();
+        self.is_recorded_as_copy = document.has_third_rules();
+        document.copy_of(log);
+        let none = VersionVector::new();
+        self.safe = self.recorded.safe_part(&none, log.seen(), &none);
+        self.noted = Spent::in_note(document.note());
+        self.bytes = self.noted.bytes;
+        self.earlier = self.noted.time;
     }
 
     /// Whether the records lack a change.
@@ -98,18 +107,24 @@ impl<S: Mergeable> Degraded<S> {
         present: &Present<'_, S>,
         out: &mut X,
     ) -> &mut Copied<S> {
-        let (written, applied) = (&mut self.written, present.applied);
-        self.copy.get_or_insert_with(|| {
-            let mut state = present.state.clone();
-            state.document_mut().copy_of(present.state.document());
-            state.document_mut().set_note(Spent::NOTHING.note());
-            *written = written.saturating_add(1);
-            out.push(Output::StoreAll { number: *written, document: state.document().clone() });
-            Copied { applied, ..Copied::new(state, present.state.document()) }
-        })
+        let is_new = self.copy.is_none();
+        let copy = apart(|| {
+            self.copy.get_or_insert_with(|| Copied::around(present.state.clone(), present.applied))
+        });
+        if is_new {
+            let document = copy.state.document_mut();
+            document.copy_of(present.state.document());
+            document.set_note(Spent::NOTHING.note());
+            self.written = self.written.saturating_add(1);
+            let number = self.written;
+            apart(|| out.push(Output::StoreAll { number, document: document.clone() }));
+            copy.take_as_recorded(present.state.document());
+        }
+        copy
     }
 
     /// Rule 4. A copy that stays although the log has all its changes counts against no bound that a merge would have renewed.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn drop_merged_copy<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(
         &mut self,
         now: Instant,
@@ -132,7 +147,7 @@ impl<S: Mergeable> Degraded<S> {
         self.copy = None;
         self.stored = self.written;
         self.applies_from = present.applied;
-        out.push(Output::Forget);
+        apart(|| out.push(Output::Forget));
     }
 
     /// Outputs a record of the copy, with everything that the records before it lack.

@@ -57,6 +57,7 @@ impl Wiring {
     }
 
     /// Takes a chunk that this member has asked for.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub fn take_chunk(
         &mut self,
         now: Instant,

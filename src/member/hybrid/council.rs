@@ -11,7 +11,7 @@ use super::seen::Seen;
 use super::states::LastState;
 use super::upgrade::{UPGRADE, objection};
 use crate::bounded::{Shared, apart};
-use crate::certificates::{Accusation, Rejected, Sign, Signed, Verify};
+use crate::certificates::{Accusation, Rejected, Sign, Signed, SignedNewView, Verify};
 use crate::codec::{Codec, Malformed, decode_all};
 use crate::council::Council;
 use crate::council::member::{Decoded, Host, Packet, Part, Record, Witness};
@@ -246,15 +246,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         member.note_heard(now, from, host);
         match subject {
             Subject::Message => self.hear_message(from, bytes, cx)?,
-            Subject::ViewChange => apart(|| {
-                let it = decode_all(bytes)?;
-                if member.wants(from, &Packet::ViewChange(&it)) {
-                    let ring = Recall { ring: &host.own.ring, vault: member.vault() };
-                    let it = ring.check_view_change(it).map_err(rejected)?;
-                    member.on_view_change(now, &Shared::new(it), host);
-                }
-                Ok(())
-            })?,
+            Subject::ViewChange => self.hear_view_change(from, bytes, cx)?,
             Subject::NewView => self.hear_new_view(from, bytes, cx)?,
             Subject::Stable => {
                 if let Some(it) =
@@ -264,16 +256,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                     member.on_stable(now, ring.check_stable(it).map_err(rejected)?, host);
                 }
             }
-            Subject::Request => apart(|| {
-                let it = decode_all(bytes)?;
-                if self.council.wants(from, &Packet::Request(&it)) {
-                    let it = self.check_request(config, it).ok_or(Malformed)?;
-                    if objection(self.group.replica().state(), &it.request).is_none() {
-                        self.take_request(from, it, cx);
-                    }
-                }
-                Ok(())
-            })?,
+            Subject::Request => self.hear_request(from, bytes, cx)?,
             #[cfg(feature = "alloc")]
             Subject::NeedPayload(super::backup::BACKUP) => {
                 self.hear_wish_for_backup(from, bytes, cx)?;
@@ -304,6 +287,52 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         Ok(())
     }
 
+    /// The check has a frame of its own here and in the next functions, so the stack has no room for it during the council's step.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    fn hear_view_change(
+        &mut self,
+        from: Slot,
+        bytes: &[u8],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Malformed> {
+        let mut checked = None;
+        apart(|| {
+            let it = decode_all(bytes)?;
+            if self.council.wants(from, &Packet::ViewChange(&it)) {
+                let ring = Recall { ring: &self.host.ring, vault: self.council.vault() };
+                checked = Some(Shared::new(ring.check_view_change(it).map_err(|_| Malformed)?));
+            }
+            Ok(())
+        })?;
+        if let Some(it) = &checked {
+            self.council.on_view_change(cx.now, it, &mut self.host.with(cx));
+        }
+        Ok(())
+    }
+
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    fn hear_request(
+        &mut self,
+        from: Slot,
+        bytes: &[u8],
+        cx: &mut Context<'_>,
+    ) -> Result<(), Malformed> {
+        let mut checked = None;
+        apart(|| {
+            let it = decode_all(bytes)?;
+            if self.council.wants(from, &Packet::Request(&it)) {
+                checked = Some(self.check_request(&cx.own.config, it).ok_or(Malformed)?);
+            }
+            Ok(())
+        })?;
+        if let Some(it) = checked
+            && objection(self.group.replica().state(), &it.request).is_none()
+        {
+            self.take_request(from, it, cx);
+        }
+        Ok(())
+    }
+
     #[inline(never)]
     fn hear_new_view(
         &mut self,
@@ -312,14 +341,22 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         cx: &mut Context<'_>,
     ) -> Result<(), Malformed> {
         // Only the vault holds the certificates during the step.
-        let begun = apart(|| {
-            let it = decode_all(bytes)?;
-            if !self.council.wants(from, &Packet::NewView(&it)) {
-                return Ok(None);
+        let mut begun = None;
+        apart(|| {
+            let mut rest = bytes;
+            let decoded = &mut SignedNewView::decode(&mut rest);
+            let (Ok(it), []) = (&*decoded, rest) else { return Err(Malformed) };
+            if self.council.wants(from, &Packet::NewView(it)) {
+                let ring = Recall { ring: &self.host.ring, vault: self.council.vault() };
+                ring.verify_new_view(it).map_err(|_| Malformed)?;
+                apart(|| {
+                    if let Ok(it) = core::mem::replace(decoded, Err(Malformed)) {
+                        let checked = crate::certificates::Checked::attest(it);
+                        begun = self.council.keep_new_view(Shared::new(checked));
+                    }
+                });
             }
-            let ring = Recall { ring: &self.host.ring, vault: self.council.vault() };
-            let it = ring.check_new_view(it).map_err(|_| Malformed)?;
-            Ok(self.council.keep_new_view(Shared::new(it)))
+            Ok(())
         })?;
         if let Some(it) = &begun {
             self.council.feed_new_view(cx.now, it, &mut self.host.with(cx));

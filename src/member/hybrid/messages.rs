@@ -264,12 +264,12 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             Topic::NeedChunk(place) => self.serve_chunks(from, place, cx),
             Topic::Chunk(place, length) => apart(|| {
                 let chunk = StateChunk { place, length: length as usize, bytes };
-                match self.wiring.take_chunk(cx.now.mono, from, chunk) {
+                match &self.wiring.take_chunk(cx.now.mono, from, chunk) {
                     Some(Next::Ask(received)) => {
-                        let topic = Topic::NeedChunk(place.after(received));
+                        let topic = Topic::NeedChunk(place.after(*received));
                         self.constitution().tell(Members::only(from), topic, cx);
                     }
-                    Some(Next::Whole(ref state)) => _ = self.step(Input::State(state), cx),
+                    Some(Next::Whole(state)) => _ = self.step(Input::State(state), cx),
                     None => {}
                 }
             }),

@@ -11,7 +11,7 @@ use super::seen::Seen;
 use super::states::{LastState, read_recent};
 use super::{CouncilOf, Hybrid, Phase};
 use crate::bounded::{List, apart};
-use crate::certificates::{Bounds, Verify};
+use crate::certificates::{Bounds, Checked, SignedNewView, Verify};
 use crate::codec::{Codec, Malformed, decode_all};
 use crate::council::member::{Questions, SHORT_WINDOW, Sizes, detector};
 use crate::council::{self, Council};
@@ -125,12 +125,16 @@ fn replay<K: Keys>(
     }
     for mut bytes in log.of(Kind::CouncilWrite) {
         let (write, certificate, has_new_view): (_, _, bool) = Codec::decode(&mut bytes)?;
-        apart(|| member.replay((write, certificate, None), ring, ring)).map_err(|_| Malformed)?;
+        member.replay_write(write, certificate, ring, ring).map_err(|_| Malformed)?;
         if has_new_view {
             apart(|| {
-                let Ok(it) = Codec::decode(&mut bytes) else { return Err(Malformed) };
-                apart(|| ring.check_new_view(it).map(|it| member.replay_new_view(it)))
-                    .map_err(|_| Malformed)
+                let decoded = &mut SignedNewView::decode(&mut bytes);
+                let Ok(it) = &*decoded else { return Err(Malformed) };
+                ring.verify_new_view(it).map_err(|_| Malformed)?;
+                apart(|| {
+                    let checked = core::mem::replace(decoded, Err(Malformed)).map(Checked::attest);
+                    checked.map(|it| member.replay_new_view(it))
+                })
             })?;
         }
     }
