@@ -12,6 +12,7 @@
 //! | `QUORATE_MEMBERS` | [`Limits::members`] | 1 to 32 |
 //! | `QUORATE_ENTRIES` | [`Limits::entries`]; the batch and the window are at most as large. A [`Group`](crate::group::Group) [needs](Limits::entries_for_group) 56 | 16 to 65,536 |
 //! | `QUORATE_WINDOW` | [`WINDOW`](crate::group::WINDOW), usually an eighth of the entries; every request of a council has room for it | 6 to 256 |
+//! | `QUORATE_RUNS` | [`Limits::runs`]; with more, a hybrid group takes a snapshot at fewer openings | 16 to 1,024 |
 //! | `QUORATE_SESSIONS` | [`Limits::sessions`] | 1 to 4,096 |
 //! | `QUORATE_LEASES` | [`Limits::leases`] and [`Limits::lease_events`] | 1 to 16,384 |
 //! | `QUORATE_SNAPSHOT` | [`Limits::snapshot`], in bytes; a replica holds two | what a full table of leases needs, to 1,048,576 |
@@ -28,7 +29,7 @@
 //! | `QUORATE_DOCUMENT` | [`DOCUMENT`] | 256 to 65,536 |
 //! | `QUORATE_VALUES` | [`VALUES`]; half of them are kept for changes of other members | 8 to 4,096 |
 //! | `QUORATE_PART` | [`PART`]; to merge, at least the members | 2 to the values |
-//! | `QUORATE_ACTORS` | [`ACTORS`]; to merge, more than the members | 4 to 256 |
+//! | `QUORATE_ACTORS` | [`ACTORS`]; to merge, more than the members, and one more for each slot that gets a successor | 4 to 256 |
 //! | `QUORATE_TEXT` | [`TEXT`] | 1 to 1,024 |
 //!
 //! A value that is no number or outside its range stops the build. Sessions, leases, names, requests and the limits of documents must be
@@ -108,7 +109,7 @@ pub const SERVER: Limits = Limits {
 /// The limits for microcontrollers, used without the feature `alloc`. Environment variables [change](self) them at build time.
 pub const BOARD: Limits = Limits {
     members: MEMBERS,
-    runs: 16,
+    runs: chosen(option_env!("QUORATE_RUNS"), 16, 16, 1_024),
     configurations: 4,
     entries: ENTRIES,
     batch: chosen(option_env!("QUORATE_BATCH"), 8, 3, 16),

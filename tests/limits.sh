@@ -14,7 +14,7 @@ rustc=$(rustc --print sysroot)/bin/rustc
 build() { env "QUORATE_$1=$2" "$rustc" --edition 2024 --crate-type lib --emit metadata -A warnings --out-dir "$folder" "$folder/lib.rs" 2>&1; }
 refuses() { [[ $(build "$1" "$2") == *"is $3"*"QUORATE_$1"* ]] || { echo "QUORATE_$1=$2 is not refused as $3"; exit 1; }; }
 
-for range in MEMBERS:1:32 ENTRIES:16:65536 WINDOW:6:256 SESSIONS:1:4096 LEASES:1:16384 SNAPSHOT:3316:1048576 NAME:1:47 BATCH:3:16 COMMAND:48:512 \
+for range in MEMBERS:1:32 ENTRIES:16:65536 WINDOW:6:256 RUNS:16:1024 SESSIONS:1:4096 LEASES:1:16384 SNAPSHOT:3316:1048576 NAME:1:47 BATCH:3:16 COMMAND:48:512 \
     FRAME:384:1232 SLOTS:4:16 REQUESTS:4:16 PROOF:1:512 PAYLOAD:701:65536 DOCUMENT:256:65536 VALUES:8:4096 PART:2:64 ACTORS:4:256 TEXT:1:1024; do
     IFS=: read -r name least most <<<"$range"
     build "$name" "$least"

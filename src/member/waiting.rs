@@ -33,7 +33,7 @@ const LONGEST_WAIT: u64 = 12;
 /// The most requests that wait: those of followers, and a batch each of clients and of the leader's own host. On a board they share one batch.
 const QUEUE: usize = by_backend(PROPOSALS + 2 * MOST.batch, MOST.batch);
 /// The most requests that are in the log and not applied. A board has few clients, so a longer log needs no more places.
-const LOGGED: usize = by_backend(LOG_ENTRIES, MOST.window);
+const LOGGED: usize = by_backend(LOG_ENTRIES, 16);
 
 /// A client, with its session and the number of its command. The request to open a session has the number zero.
 type Waiter = (Caller, ClientId, u64);
