@@ -30,7 +30,7 @@ use modes::Mode;
 /// The folder of the recorded data, from that of the package.
 const DATA: &str = "../../tests/released/0f928d78/member/data";
 
-/// Whether the build has the capacities of the example firmware, and not the default ones.
+/// Whether the build has the capacities of the release's example firmware (`released.env`), and not the default ones.
 const IS_FIRMWARE: bool = option_env!("QUORATE_MEMBERS").is_some();
 
 /// The nodes, words and pages are those of that firmware.

@@ -2,7 +2,7 @@
 #![no_std]
 #![no_main]
 
-quorate_board::memory!(ram: 64, stack: 30);
+quorate_board::memory!(ram: 64, stack: 24);
 
 #[cortex_m_rt::entry]
 fn main() -> ! {

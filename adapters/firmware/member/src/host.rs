@@ -8,7 +8,7 @@ use core::mem::MaybeUninit;
 use core::sync::atomic::Ordering::Relaxed;
 use embassy_time::{Instant, with_deadline};
 use quorate::member::{Input, Member, Mode, Output, Start, Status, Stop};
-use quorate::{Machine, Outbox, id::NodeId, time::Now};
+use quorate::{Event, Machine, Outbox, id::NodeId, time::Now};
 use quorate_firmware::{console, flash, say, stack};
 use quorate_flash::Files;
 
@@ -25,7 +25,7 @@ pub trait Modes: Mode {
 
 pub async fn serve<M: Modes>(me: Identity, wire: Wire) {
     let files = or_halt(Files::open(or_halt(Flash::open().ok_or("there is no flash")), ..));
-    let mut host = Host { me, wire, files, clock: Clock::UNSET, liars: 0 };
+    let mut host = Host { me, wire, files, clock: Clock::UNSET, liars: 0, has_wrong_clock: false };
     // The variables of a task are static, so these take no stack.
     let mut place = MaybeUninit::<Member<M>>::uninit();
     let mut frame = Frame::new();
@@ -54,12 +54,17 @@ fn or_halt<T>(result: Result<T, impl Display>) -> T {
     })
 }
 
+fn bit_of(node: NodeId) -> u32 {
+    1 << node.number().min(31)
+}
+
 struct Host {
     me: Identity,
     wire: Wire,
     files: Files<Flash>,
     clock: Clock,
     liars: u32,
+    has_wrong_clock: bool,
 }
 
 impl Host {
@@ -92,6 +97,10 @@ impl Host {
             Kind::Frame => self.step(member, Input::Frame { from: NodeId::new(from), bytes }),
             Kind::Request => self.step(member, Input::Request { from, bytes }),
             Kind::Found if packet.from == STATION => self.step(member, Input::Found),
+            Kind::Replace { old, new } if packet.from == STATION => {
+                let [old, new] = [old, new].map(|it| NodeId::new(it.into()));
+                self.step(member, Input::Replace { old, new });
+            }
             Kind::NeedReport(number) => {
                 self.send(from, Kind::Report(number, self.report(member)), &[])
             }
@@ -103,7 +112,7 @@ impl Host {
     fn step<M: Modes>(&mut self, member: &mut Member<M>, input: Input<'_>) {
         let mut next = Some(input);
         while let Some((input, now)) = next.zip(self.clock.now()) {
-            // A member refuses these inputs only if it has ended, which it has said, or while it founds the group.
+            // A member refuses these inputs only if it has ended, which it has said, or if it cannot do now what the workstation asks.
             let _ = member.step(now, input, self);
             next = self.files.done();
         }
@@ -125,6 +134,9 @@ impl Host {
             leader: member.leader().map(NodeId::number),
             primary: member.primary().map(NodeId::number),
             liars: self.liars,
+            voters: member.voters().fold(0, |all, it| all | bit_of(it)),
+            has_wrong_clock: self.has_wrong_clock,
+            dropped: ethernet::dropped(),
             written: flash::WRITTEN.load(Relaxed),
             erased: flash::ERASED.load(Relaxed),
             statics: stack::ram_of_statics() as u32,
@@ -149,7 +161,8 @@ impl Outbox<Output> for Host {
         match &output {
             Output::Send { to, bytes } => self.send(to.number(), Kind::Frame, bytes),
             Output::Answer { to, bytes } => self.send(*to, Kind::Answer, bytes),
-            Output::Evidence { by, .. } => self.liars |= 1 << by.number().min(31),
+            Output::Evidence { by, .. } => self.liars |= bit_of(*by),
+            Output::Event(Event::WallClockDiffers { .. }) => self.has_wrong_clock = true,
             Output::Status(Status::Stopped(why @ Stop::NoRoom)) => or_halt(Err(why)),
             Output::Status(Status::Stopped(why)) => say!("{why}"),
             Output::Founded(Err(why)) => say!("{why}"),

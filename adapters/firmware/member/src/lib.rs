@@ -8,6 +8,7 @@ mod host;
 pub mod keys;
 pub mod packet;
 pub mod plant;
+mod queue;
 mod tally;
 
 use chip::Identity;
@@ -22,13 +23,15 @@ use tally::Tally;
 type AllModes = Merging<Hybrid<Plant, Ed25519>>;
 
 impl Modes for AllModes {
+    #[inline(always)] // As `Plant::default`.
     fn start(Identity { address, random }: Identity) -> Start<Plant, Ed25519> {
         Start::new(&plant::hybrid_config(), NodeId::new(address.into()), Plant::default(), random)
             .with_keys(Ed25519::of(address))
     }
 
     fn describe(member: &Member<Self>) -> Report {
-        let (parts, pressure) = (member.state().parts.count(&0), member.state().pressure);
+        let parts = (0..plant::PRODUCTS).map(|it| member.state().parts.count(&it)).sum();
+        let pressure = member.state().pressure;
         Report { parts, pressure, is_degraded: member.is_degraded(), ..Report::default() }
     }
 }

@@ -44,6 +44,11 @@ pub enum Kind {
     },
     /// The workstation asks a board to found the group.
     Found,
+    /// The workstation asks a board with Raft alone to replace a member by a new node.
+    Replace {
+        old: u8,
+        new: u8,
+    },
 }
 
 /// What a board says about itself.
@@ -56,6 +61,12 @@ pub struct Report {
     pub primary: Option<u64>,
     /// A bit for each node of which it has had two signed statements that contradict each other.
     pub liars: u32,
+    /// A bit for each node that votes.
+    pub voters: u32,
+    /// Whether it has found its wall clock far from the group's time.
+    pub has_wrong_clock: bool,
+    /// The frames for which its queue had no room.
+    pub dropped: u32,
     pub parts: i64,
     pub pressure: u32,
     /// Bytes and pages of flash since the start.
@@ -69,10 +80,11 @@ pub struct Report {
 
 quorate::impl_codec!(enum Kind {
     0 => Frame, 1 => Request, 2 => Answer, 3 => NeedTime(asked), 4 => Time(asked, wall), 5 => NeedReport(number), 6 => Report(number, it),
-    7 => Pulse(micros), 8 => Asleep { frames, until, work }, 9 => Found,
+    7 => Pulse(micros), 8 => Asleep { frames, until, work }, 9 => Found, 10 => Replace { old, new },
 });
 quorate::impl_codec!(struct Report {
-    is_running, has_lost_files, is_degraded, leader, primary, liars, parts, pressure, written, erased, statics, stack, program
+    is_running, has_lost_files, is_degraded, leader, primary, liars, voters, has_wrong_clock, dropped, parts, pressure, written,
+    erased, statics, stack, program
 });
 
 impl<'a> Packet<'a> {

@@ -1,8 +1,11 @@
-//! The LAN9118 Ethernet controller, as QEMU emulates it. It drops frames when its queue of 10 KB is full.
+//! The LAN9118 Ethernet controller, as QEMU emulates it. Its interrupt moves each frame into the RAM at once, as with a radio.
 
 use super::register::{read, write};
 use crate::packet::{Frame, Kind, Packet, STATION};
+use crate::queue::Queue;
+use core::cell::RefCell;
 use core::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use embassy_sync::blocking_mutex::CriticalSectionMutex as Mutex;
 use embassy_sync::{blocking_mutex::raw::CriticalSectionRawMutex, signal::Signal};
 
 const RX_DATA: usize = 0x4020_0000;
@@ -19,7 +22,12 @@ const MAC_CSR_DATA: usize = RX_DATA + 0xa8;
 const HAS_ARRIVED: u32 = 1 << 3;
 const IS_DAMAGED: u32 = 1 << 15;
 
-static ARRIVED: Signal<CriticalSectionRawMutex, ()> = Signal::new();
+/// The bytes of RAM for frames that wait.
+const QUEUE: usize = 2 << 10;
+
+static WAITING: Mutex<RefCell<Queue<QUEUE>>> = Mutex::new(RefCell::new(Queue::EMPTY));
+/// The task may take one frame. Here each pulse says so, because the switch decides when the work on the last one has ended.
+static TURN: Signal<CriticalSectionRawMutex, ()> = Signal::new();
 /// The frames since the start.
 pub(super) static RECEIVED: AtomicU32 = AtomicU32::new(0);
 
@@ -33,15 +41,23 @@ pub(super) fn start() {
 
 pub(super) fn interrupt() {
     write(INT_STS, HAS_ARRIVED);
-    ARRIVED.signal(());
+    let frame = &mut Frame::new();
+    while read(RX_FIFO_INF) >> 16 & 0xff != 0 {
+        read_frame(frame);
+        match Packet::decode(frame) {
+            Some(Packet { from: STATION, kind: Kind::Pulse(micros), .. }) => {
+                super::timer::advance_to(micros);
+                TURN.signal(());
+            }
+            Some(_) => WAITING.lock(|it| it.borrow_mut().push(frame)),
+            None => {}
+        }
+    }
 }
 
-/// Waits for a frame. A damaged one is empty, and a long one is cut off.
-pub async fn receive(frame: &mut Frame) {
+/// A damaged frame is empty, and a long one is cut off.
+fn read_frame(frame: &mut Frame) {
     frame.clear();
-    while read(RX_FIFO_INF) >> 16 & 0xff == 0 {
-        ARRIVED.wait().await;
-    }
     let status = read(RX_STATUS);
     for _ in 0..(status >> 16 & 0x3fff).div_ceil(4) {
         let _ = frame.extend(&read(RX_DATA).to_le_bytes());
@@ -50,9 +66,21 @@ pub async fn receive(frame: &mut Frame) {
         frame.clear();
     }
     RECEIVED.fetch_add(1, Relaxed);
-    if let Some(Packet { from: STATION, kind: Kind::Pulse(micros), .. }) = Packet::decode(frame) {
-        super::timer::advance_to(micros);
-    }
+}
+
+/// Waits for a frame. It may be empty.
+pub async fn receive(frame: &mut Frame) {
+    TURN.wait().await;
+    WAITING.lock(|it| it.borrow_mut().pop(frame));
+}
+
+pub(super) fn has_frames() -> bool {
+    WAITING.lock(|it| !it.borrow().is_empty())
+}
+
+/// The frames for which the queue had no room, since the start.
+pub fn dropped() -> u32 {
+    WAITING.lock(|it| it.borrow().dropped)
 }
 
 pub fn send(packet: &Packet<'_>) {

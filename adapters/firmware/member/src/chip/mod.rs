@@ -82,7 +82,7 @@ pub fn run(spawn: impl FnOnce(SendSpawner, Identity)) -> ! {
                 [&CHECKED, &SIGNED, &flash::ERASED, &flash::WRITTEN].map(|it| it.load(Relaxed));
             let kind = Kind::Asleep {
                 frames: ethernet::RECEIVED.load(Relaxed),
-                until: timer::wake(),
+                until: if ethernet::has_frames() { 0 } else { timer::wake() },
                 work,
             };
             ethernet::send(&Packet { to: STATION, from: address as u8, kind, bytes: &[] });

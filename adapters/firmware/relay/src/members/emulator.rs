@@ -8,8 +8,8 @@ use std::os::{fd::OwnedFd, unix::net::UnixStream};
 use std::process::{Child, Command};
 use std::{path::Path, time::Duration};
 
-/// So many frames fit into the queue of the Ethernet controller. It drops the others.
-const QUEUE: usize = 30;
+/// So many frames are on the cable at a time. QEMU's Ethernet controller would drop more before the board has seen them.
+const BURST: usize = 8;
 /// The microseconds that a real chip may need to check a signature, make one, erase a page, and write a byte.
 const COSTS: [u64; 4] = [25_000, 15_000, 85_000, 10];
 /// The only limit in real time: a board that sends nothing for so long, and does not sleep, hangs.
@@ -22,6 +22,7 @@ pub struct Emulator {
     cable: BufReader<UnixStream>,
     address: u8,
     began: u64,
+    /// The frames that have arrived during its work. A real chip would have put them into its queue then, and this one does so afterwards.
     waiting: VecDeque<Frame>,
     delivered: u32,
     /// None while it works.
@@ -77,7 +78,6 @@ impl Emulator {
 
     pub fn queue(&mut self, packet: &Packet<'_>) {
         self.waiting.extend(frame_of(packet));
-        self.waiting.truncate(QUEUE);
     }
 
     /// When it has something to do.
@@ -86,15 +86,25 @@ impl Emulator {
         self.sleeps_until.filter(|_| is_idle).unwrap_or(0).max(self.busy_until)
     }
 
-    /// Gives it the time and its next frame, if it is due and has finished its start.
+    /// Gives it the frames that have arrived and then the time, if it is due and has finished its start.
     pub fn wake(&mut self, now: u64) -> Result {
-        if self.due() > now || !self.sent.is_empty() || self.sleeps_until.take().is_none() {
+        if self.due() > now || !self.sent.is_empty() || self.sleeps_until.is_none() {
             return Ok(());
         }
         let kind = Kind::Pulse(now - self.began);
-        let pulse = frame_of(&Packet { to: self.address, from: STATION, kind, bytes: &[] });
+        self.queue(&Packet { to: self.address, from: STATION, kind, bytes: &[] });
+        while self.waiting.len() > BURST {
+            self.deliver()?;
+            // Before the pulse it does no work, so it sends nothing and keeps its power.
+            self.listen(now, &mut Vec::new())?;
+        }
+        self.deliver()
+    }
+
+    fn deliver(&mut self) -> Result {
+        self.sleeps_until = None;
         let mut bytes = Vec::new();
-        for frame in pulse.into_iter().chain(self.waiting.pop_front()) {
+        for frame in self.waiting.drain(..self.waiting.len().min(BURST)) {
             bytes.extend((frame.len() as u32).to_be_bytes().iter().chain(frame.iter()));
             self.delivered += 1;
         }

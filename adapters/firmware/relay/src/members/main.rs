@@ -11,7 +11,9 @@ mod switch;
 
 use keys::Ed25519;
 use packet::{Kind, Report, STATION};
-use plant::{BOARDS, Command, ENGINEER, LIMITS, Plant};
+use plant::{BOARDS, Command, ENGINEER, LIMITS, OPERATOR_KEY, PRODUCTS, Plant};
+use quorate::group::OPERATOR;
+use quorate::lease::{self, Name};
 use quorate::member::client::{Outcome, Refusal, Request};
 use quorate::member::{Client, Config, Keys, Node};
 use quorate::{id::NodeId, time::Span};
@@ -24,6 +26,9 @@ use switch::{PATIENCE, SECOND, Switch};
 type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
 
 const COUNT: Command = Command::Count { product: 0 };
+/// The board that dies, and its successor.
+const DEAD: u8 = 2;
+const SPARE: u8 = BOARDS;
 /// Bytes of RAM that the deepest stack must leave, for paths that this run does not take.
 const MARGIN: u32 = 4 << 10;
 
@@ -116,11 +121,12 @@ impl Group {
         })
     }
 
-    /// Runs commands, and prints what the busiest board has written for each.
+    /// Runs commands, and prints what the busiest board has written for each. That must be at most `most` bytes.
     fn measure(
         &mut self,
         what: &str,
         commands: usize,
+        most: usize,
         run: fn(&mut Self, usize) -> Result,
     ) -> Result {
         let before = self.switch.until("all report", |_| true)?;
@@ -133,7 +139,7 @@ impl Group {
         println!(
             "{commands} {what}: a board writes {each} bytes for each, and erases {pages} pages for all."
         );
-        check(bytes > 0, "commands are written")
+        check((1..=most).contains(&each), format!("each takes from 1 to {most} bytes"))
     }
 
     /// After the last command, a primary still ends its turn, which lasts for 120 election timeouts. A longer time follows here.
@@ -177,12 +183,72 @@ impl Group {
     fn cut_cable(&mut self) -> Result {
         self.switch.cut_off = vec![0, 1];
         self.degrade()?;
-        self.measure("changes on each side of a cut cable", 10, Self::unmerged)?;
+        self.measure("changes on each side of a cut cable", 10, 1_000, Self::unmerged)?;
         let request = Request::Anyway(Command::SetPressure(0));
         self.expect(&mut self.near(0)?, request, Outcome::Refused(Refusal::NoQuorum))?;
         self.switch.cut_off.clear();
         println!("The cable is repaired, and all boards count {} parts.", self.agree()?[0].parts);
         Ok(())
+    }
+
+    /// Each board is alone, and counts each product.
+    fn cut_all_cables(&mut self) -> Result {
+        let by = &mut client(&self.config)?;
+        for product in 0..PRODUCTS {
+            self.expect(by, Request::Normal(Command::Count { product }), Outcome::Done(true))?;
+            self.parts += 1;
+        }
+        self.agree()?;
+        let boards = self.switch.running();
+        self.switch.are_all_cut = true;
+        self.degrade()?;
+        for &board in &boards {
+            let by = &mut self.near(board)?;
+            for product in 0..PRODUCTS {
+                let request = Request::Anyway(Command::Count { product });
+                self.expect(by, request, Outcome::Unmerged(true))?;
+                self.parts += 1;
+            }
+        }
+        self.switch.are_all_cut = false;
+        let parts = self.agree()?[0].parts;
+        println!(
+            "Boards {boards:?} each counted {PRODUCTS} products alone. Now all count {parts} parts."
+        );
+        Ok(())
+    }
+
+    /// The leader restarts with a wall clock that says 1970. The lease must neither end early, nor last for ever.
+    fn boot_in_1970(&mut self) -> Result {
+        const SECONDS: u64 = 60;
+        let acquire = |holder| -> Result<_> {
+            let scope = Name::new("crane")?;
+            let holder = Name::new(holder)?;
+            let command = lease::Command::Acquire { scope, holder, duration: Span::secs(SECONDS) };
+            Ok(Request::Normal(Command::Lease(command)))
+        };
+        let by = &mut client(&self.config)?;
+        let began = self.switch.now;
+        self.expect(by, acquire("ann")?, Outcome::Done(true))?;
+        let board = self.agree()?[0].leader.unwrap_or(0) as u8;
+        self.switch.in_1970 = Some(board);
+        self.switch.start(board, None, None)?;
+        self.switch
+            .until("the board reports its clock", |all| all.iter().any(|it| it.has_wrong_clock))?;
+        self.critical(1)?;
+        self.expect(by, acquire("bob")?, Outcome::Done(false))?;
+        while self.switch.ask(by, &acquire("bob")?)? != Outcome::Done(true) {
+            check(self.switch.now < began + 2 * SECONDS * SECOND, "the lease ends")?;
+            self.switch.pass(2 * SECOND)?;
+        }
+        let lasted = (self.switch.now - began) / SECOND;
+        check(lasted >= SECONDS, format!("the lease lasts for {SECONDS} s, and not {lasted} s"))?;
+        println!(
+            "Board {board}, the leader, restarted in 1970. A lease of {SECONDS} s got its next holder after {lasted} s."
+        );
+        self.switch.in_1970 = None;
+        self.switch.start(board, None, None)?;
+        self.agree().map(drop)
     }
 
     /// The board is cut off, so only its flash has the changes that it has confirmed.
@@ -236,11 +302,40 @@ impl Group {
     }
 
     fn erase(&mut self) -> Result {
-        self.switch.erase(2)?;
-        self.switch.until("a board with erased flash is refused", |all| all[2].has_lost_files)?;
+        self.switch.erase(DEAD)?;
+        self.switch.until("a board with erased flash is refused", |all| {
+            all[usize::from(DEAD)].has_lost_files
+        })?;
         self.normal(1)?;
-        self.switch.switch_off(2);
-        println!("Board 2 came back with erased flash, and was refused. The others go on.");
+        self.switch.switch_off(DEAD);
+        println!("Board {DEAD} came back with erased flash, and was refused. The others go on.");
+        self.agree().map(drop)
+    }
+
+    /// The operator names the successor of the dead board, with its key.
+    fn name_successor(&mut self) -> Result {
+        let by = &mut client(&self.config)?.with_keys(OPERATOR, Ed25519::of(OPERATOR_KEY))?;
+        let [old, new] = [DEAD, SPARE].map(|it| NodeId::new(it.into()));
+        let key = Ed25519::of(SPARE).public();
+        self.switch.erase(SPARE)?;
+        self.expect(by, Request::Replace { old, new, key }, Outcome::Changed)
+    }
+
+    /// With Raft alone, a member takes that request.
+    fn ask_for_successor(&mut self) -> Result {
+        self.switch.send(0, Kind::Replace { old: DEAD, new: SPARE }, &[]);
+        self.switch.erase(SPARE)
+    }
+
+    /// Waits for the successor. Then another board fails, so no command has a quorum without the successor.
+    fn rely_on_successor(&mut self, commands: fn(&mut Self, usize) -> Result) -> Result {
+        let voters = ((1 << BOARDS) - 1) ^ (1 << DEAD) | (1 << SPARE);
+        self.switch.until("the successor votes", |all| all.iter().all(|it| it.voters == voters))?;
+        self.agree()?;
+        self.switch.switch_off(1);
+        commands(self, 2)?;
+        self.switch.start(1, None, None)?;
+        println!("Board {SPARE} has replaced board {DEAD}, and was part of a quorum.");
         self.agree().map(drop)
     }
 
@@ -249,6 +344,7 @@ impl Group {
             self.switch.deepest.ok_or("no board has reported")?;
         println!("bytes of RAM for statics  {statics:>7}");
         println!("bytes of deepest stack    {stack:>7}");
+        println!("most frames dropped       {:>7}", self.switch.dropped);
         println!("bytes of flash            {program:>7}");
         check(statics + stack + MARGIN <= ram, format!("{MARGIN} of {ram} bytes of RAM stay free"))
     }
@@ -261,19 +357,23 @@ fn all_modes(programs: &Path, folder: &Path) -> Result {
         plant::hybrid_config(),
     )?;
     println!("Four boards are a group with all three modes.");
-    group.measure("normal commands", 50, Group::normal)?;
+    group.measure("normal commands", 100, 1_000, Group::normal)?;
     group.expect(
         &mut client(&group.config)?,
         Request::Normal(Command::SetPressure(9)),
         Outcome::Done(false),
     )?;
-    group.measure("critical commands", 5, Group::critical)?;
+    group.measure("critical commands", 20, 7_000, Group::critical)?;
     group.idle()?;
     group.lie(&programs.join("liar"))?;
+    group.boot_in_1970()?;
     group.cut_cable()?;
     group.restart()?;
     group.cut_power(2)?;
     group.erase()?;
+    group.name_successor()?;
+    group.rely_on_successor(Group::critical)?;
+    group.cut_all_cables()?;
     group.fits(256 << 10)
 }
 
@@ -281,10 +381,12 @@ fn raft_alone(programs: &Path, folder: &Path) -> Result {
     let mut group =
         Group::found(&programs.join("raft"), folder.join("raft"), plant::raft_config())?;
     println!("Four boards are a group with Raft alone.");
-    group.measure("normal commands", 100, Group::normal)?;
+    group.measure("normal commands", 100, 200, Group::normal)?;
     group.idle()?;
     group.restart()?;
     group.erase()?;
+    group.ask_for_successor()?;
+    group.rely_on_successor(Group::normal)?;
     group.fits(64 << 10)
 }
 

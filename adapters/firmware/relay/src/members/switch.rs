@@ -25,14 +25,20 @@ pub struct Switch {
     program: PathBuf,
     folder: PathBuf,
     boards: BTreeMap<u8, Emulator>,
-    now: u64,
+    pub now: u64,
     /// These boards reach only each other and the workstation.
     pub cut_off: Vec<u8>,
+    /// Whether no board reaches another one.
+    pub are_all_cut: bool,
+    /// The workstation tells this board that the year is 1970.
+    pub in_1970: Option<u8>,
     /// The number of the present question, and the answers to it.
     question: u64,
     reports: BTreeMap<u8, Report>,
     /// The report with the deepest stack, of a board with the usual program.
     pub deepest: Option<Report>,
+    /// The most frames for which one board had no room between two starts.
+    pub dropped: u32,
     /// Bits for the boards that run another program, and for those that any board has accused.
     unusual: u32,
     pub accused: u32,
@@ -56,6 +62,10 @@ impl Switch {
 
     pub fn switch_off(&mut self, board: u8) {
         self.boards.remove(&board);
+    }
+
+    pub fn running(&self) -> Vec<u8> {
+        self.boards.keys().copied().collect()
     }
 
     pub fn is_on(&self, board: u8) -> bool {
@@ -87,7 +97,7 @@ impl Switch {
             self.boards.values().map(Emulator::due).fold(latest, u64::min).max(self.now + LATENCY);
         self.boards.values_mut().try_for_each(|it| it.wake(self.now))?;
         let (mut frames, mut answers) = (Vec::new(), Vec::new());
-        for board in 0..BOARDS {
+        for board in self.running() {
             if let Some(it) = self.boards.get_mut(&board)
                 && !it.listen(self.now, &mut frames)?
             {
@@ -100,17 +110,20 @@ impl Switch {
             match (to, kind) {
                 (STATION, Kind::Answer) => answers.push((NodeId::new(from.into()), bytes.into())),
                 (STATION, Kind::NeedTime(asked)) => {
-                    self.send(from, Kind::Time(asked, EPOCH + self.now), &[])
+                    let began = if self.in_1970 == Some(from) { 0 } else { EPOCH };
+                    self.send(from, Kind::Time(asked, began + self.now), &[])
                 }
                 (STATION, Kind::Report(number, it)) if number == self.question => {
                     self.reports.insert(from, it);
                     self.accused |= it.liars;
+                    self.dropped = self.dropped.max(it.dropped);
                     if self.unusual >> from & 1 == 0
                         && self.deepest.is_none_or(|most| most.stack < it.stack)
                     {
                         self.deepest = Some(it);
                     }
                 }
+                _ if self.are_all_cut => {}
                 _ if self.cut_off.contains(&from) == self.cut_off.contains(&to) => {
                     self.deliver(&packet)
                 }
@@ -134,7 +147,9 @@ impl Switch {
         while self.now < end {
             self.question += 1;
             self.reports.clear();
-            (0..BOARDS).for_each(|it| self.send(it, Kind::NeedReport(self.question), &[]));
+            for board in self.running() {
+                self.send(board, Kind::NeedReport(self.question), &[]);
+            }
             self.pass(SECOND / 5)?;
             // A busy board answers late, or has dropped the question.
             let again = end.min(self.now + 2 * SECOND);
