@@ -6,7 +6,7 @@ use super::{CouncilMember, Host, Packet, Record, SignedRequest, StateBytes};
 use crate::bounded::{List, Shared, apart};
 use crate::certificates::{Sign, Vault};
 use crate::id::{Members, View};
-use crate::limits::MOST;
+use crate::limits::{IS_INLINE, MOST};
 use crate::pbft::{Checkpoint, Message, Output, Phase, Receipt, Vote, Write};
 use crate::state_machine::StateMachine;
 
@@ -34,7 +34,9 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             Output::Want { value, .. } => drop(self.wanted.push(value.digest)),
             Output::Accuse(evidence) => {
                 apart(|| {
-                    self.vault.accusation(&evidence).into_iter().for_each(|it| host.accuse(it));
+                    if let Some(accusation) = self.vault.accusation(&evidence) {
+                        host.accuse(accusation);
+                    }
                 });
             }
             Output::Left { next } => {
@@ -58,13 +60,18 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             self.note_position(value.digest, index);
         }
         let record = with_proof(&mut self.vault, write, host.signer());
-        if matches!(write, Write::Stable(_)) {
+        let is_stable = matches!(write, Write::Stable(_));
+        // An image repeats the window and the new-view message, and flash wears out. So a board waits until `make_room` needs one.
+        let defers_images = IS_INLINE && host.keeps_executed(self.council.state());
+        if is_stable && !defers_images {
             drop(record);
             self.drop_old(host);
-            self.compact_log(Some(receipt), host);
-        } else {
-            host.record(record);
-            host.write(Some(receipt));
+            return self.compact_log(Some(receipt), host);
+        }
+        host.record(record);
+        host.write(Some(receipt));
+        if is_stable {
+            self.drop_old(host);
         }
     }
 
@@ -106,7 +113,6 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// Signs and stores the new-view message, if this member is the primary and has just begun a view. This
     /// comes before the first write of the step. That write may be a full image, which already says that the
     /// view has begun, and no later write may survive a crash.
-    #[cfg_attr(not(feature = "alloc"), inline(never))]
     fn sign_new_view(&mut self, key: &impl Sign<P>) {
         let pbft = self.council.pbft();
         let view = pbft.view();
@@ -115,6 +121,12 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             return;
         }
         self.sign_view_change(key);
+        self.sign_chosen(view, key);
+    }
+
+    /// Signs and stores the new-view message with the view-change messages that the machine has chosen.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    fn sign_chosen(&mut self, view: View, key: &impl Sign<P>) {
         let pbft = self.council.pbft();
         let chosen =
             pbft.chosen().filter_map(|(slot, _)| self.vault.view_change(*slot).map(|it| &**it));
@@ -165,6 +177,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         host: &mut impl Host<S, P, Q>,
     ) {
         self.logged = 0;
+        self.imaged = self.payloads.len();
         host.record(Record::Image);
         self.payloads.values().for_each(|(at, bytes)| host.record(Record::Payload(*at, bytes)));
         host.record(Record::Executed(&names(&mut self.executed)));
@@ -188,7 +201,8 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             host.record(Record::Executed(&executed));
             host.write(None);
         }
-        host.store(&self.council, checkpoint, &bytes);
+        let former = self.states.values().next_back().map(|it| (it.0, &*it.1));
+        host.store_after(former, &self.council, checkpoint, &bytes);
         self.hold_state(checkpoint, bytes);
     }
 }

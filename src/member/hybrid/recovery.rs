@@ -8,10 +8,10 @@ use super::generations::Generations;
 use super::keyring::{Keyring, payload_digest};
 use super::messages::Errands;
 use super::seen::Seen;
-use super::states::{LastState, with_recent};
+use super::states::{LastState, read_recent};
 use super::{CouncilOf, Hybrid, Phase};
 use crate::bounded::{List, apart};
-use crate::certificates::{Bounds, Verify};
+use crate::certificates::{Bounds, Checked, SignedNewView, Verify};
 use crate::codec::{Codec, Malformed, decode_all};
 use crate::council::member::{Questions, SHORT_WINDOW, Sizes, detector};
 use crate::council::{self, Council};
@@ -125,17 +125,24 @@ fn replay<K: Keys>(
     }
     for mut bytes in log.of(Kind::CouncilWrite) {
         let (write, certificate, has_new_view): (_, _, bool) = Codec::decode(&mut bytes)?;
-        apart(|| member.replay((write, certificate, None), ring, ring)).map_err(|_| Malformed)?;
+        member.replay_write(write, certificate, ring, ring).map_err(|_| Malformed)?;
         if has_new_view {
             apart(|| {
-                let Ok(it) = Codec::decode(&mut bytes) else { return Err(Malformed) };
-                apart(|| ring.check_new_view(it).map(|it| member.replay_new_view(it)))
-                    .map_err(|_| Malformed)
+                let decoded = &mut SignedNewView::decode(&mut bytes);
+                let Ok(it) = &*decoded else { return Err(Malformed) };
+                ring.verify_new_view(it).map_err(|_| Malformed)?;
+                apart(|| {
+                    let checked = core::mem::replace(decoded, Err(Malformed)).map(Checked::attest);
+                    checked.map(|it| member.replay_new_view(it))
+                })
             })?;
         }
     }
-    let floor = floor.map(|it| (it.proof.stable.checkpoint, &*it.state));
-    with_recent::<K>(records, floor, |states| member.resume(states))
+    if let Some(end) = floor {
+        member.replay_state(end.proof.stable.checkpoint, &end.state)?;
+    }
+    read_recent::<K>(records, |checkpoint, state| member.replay_state(checkpoint, state))?;
+    member.resume_from_newest()
 }
 
 pub(in crate::member) struct Seed<K> {
@@ -279,9 +286,11 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         self.council.write_image(None, &mut self.host.with(cx));
         self.host.last_state.forget();
         let has_rules_8 = self.constitution().has_rules_8();
-        self.council
-            .states()
-            .for_each(|it| self.host.last_state.record(it.0, &it.1, has_rules_8, cx));
+        let mut former = None;
+        for (checkpoint, state) in self.council.states() {
+            self.host.last_state.record(*checkpoint, state, former, has_rules_8, cx);
+            former = Some((*checkpoint, &**state));
+        }
         #[cfg(feature = "alloc")]
         self.former.iter().for_each(|it| it.record(cx));
         log::image(self.group.replica(), cx);
