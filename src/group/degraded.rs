@@ -54,6 +54,7 @@ mod merger;
 mod owned;
 mod room;
 mod spent;
+mod split;
 
 pub use interface::{Config, Happened, Input, Output, Present};
 #[cfg(feature = "alloc")]
@@ -62,18 +63,19 @@ pub use owned::OwnedInput;
 use super::Mergeable;
 use crate::bounded::{List, Map, apart};
 use crate::codec::{Codec, decode_all};
-use crate::crdt::{Actor, Document, Part, Restraint};
+use crate::crdt::{Actor, Document, Restraint};
 use crate::event::{Event, Ignored};
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Index, Slot};
 use crate::limits::{DOCUMENT, MOST, PART};
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
-use crate::reconcile::{self, Exchange, Message};
+use crate::reconcile::{Exchange, Message};
 use crate::time::{Instant, Now, Span};
 use copy::Copied;
 use hosting::Beside;
 use merger::{Merger, Unmerged};
 use room::Gauge;
+use split::Split;
 
 /// How long a member waits before it looks again for what deleted counters have left.
 const BETWEEN_SWEEPS: Span = Span::secs(10);
@@ -577,38 +579,5 @@ impl<S: Mergeable> Degraded<S> {
                 }
             }
         }
-    }
-}
-
-/// Passes the messages of the exchange on.
-struct Split<'a, K, T, X: ?Sized> {
-    out: &'a mut X,
-    has_joined: bool,
-    /// The answer to the other member, which is not passed on.
-    part: Option<Part<K, T>>,
-}
-
-impl<K: Ord, T, X: Outbox<Output<K, T>> + ?Sized> Outbox<reconcile::Output<K, T>>
-    for Split<'_, K, T, X>
-{
-    fn is_empty(&self) -> bool {
-        self.out.is_empty()
-    }
-
-    fn room(&self) -> usize {
-        self.out.room()
-    }
-
-    fn push(&mut self, output: reconcile::Output<K, T>) {
-        match output {
-            reconcile::Output::Send { message: Message::Part(part), .. } => self.part = Some(part),
-            reconcile::Output::Send { to, message } => self.out.push(Output::Send { to, message }),
-            reconcile::Output::Joined => self.has_joined = true,
-            reconcile::Output::Store { .. } => {}
-        }
-    }
-
-    fn event(&mut self, event: Event) {
-        self.out.event(event);
     }
 }

@@ -12,6 +12,7 @@ mod intake;
 mod liveness;
 mod member;
 mod observing;
+mod origin;
 mod outlet;
 mod places;
 mod port;

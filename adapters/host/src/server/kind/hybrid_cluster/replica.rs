@@ -1,6 +1,7 @@
 //! The life of one replica: it waits for its first generation, runs, and is recovered anew when its members change.
 
 use super::member::{Allowance, AnyMember, Encoded, Recipe};
+use super::origin::{Origin, Seating};
 use super::outlet::Outlet;
 use super::port::Unchecked;
 use super::roll_call::Clearance;
@@ -36,16 +37,6 @@ const BETWEEN: Span = Span::millis(100);
 const WITHIN: Span = Span::secs(1);
 /// How much a member may want to say while its promise is written. More counts as lost.
 const UNSAID: usize = 4_096;
-
-/// Where the configuration of a replica comes from.
-pub(super) enum Origin {
-    /// That of the directory is the file. The node founds the cluster unless it joins.
-    File {
-        config: Box<Config>,
-        joins: bool,
-    },
-    Directory(Box<Site>),
-}
 
 enum Stage {
     /// It has its records, and has not started.
@@ -96,27 +87,6 @@ pub(super) struct Replica {
     promised: u64,
     unsaid: Vec<(u32, Said<Encoded>)>,
     failure: Option<Stopped>,
-}
-
-/// What each turn needs of the origin. Among thousands of groups the origin itself is in no cache.
-struct Seating {
-    /// The node at each slot.
-    nodes: [Option<Slot>; Members::MOST],
-    /// The newest generation that the directory has planned. `None` for the directory itself.
-    planned: Option<u32>,
-}
-
-impl Seating {
-    fn of(origin: &Origin) -> Self {
-        let slots = std::array::from_fn(|at| Slot::new(at as u8));
-        match origin {
-            Origin::File { .. } => Self { nodes: slots.map(Some), planned: None },
-            Origin::Directory(site) => Self {
-                nodes: slots.map(|it| site.placement.node_at(it)),
-                planned: Some(site.newest()),
-            },
-        }
-    }
 }
 
 fn stopped(error: &StartError) -> Stopped {
