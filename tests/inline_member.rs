@@ -151,6 +151,7 @@ fn a_group_says_that_its_state_is_too_large_and_lets_it_shrink() {
 #[cfg(not(feature = "alloc"))]
 mod without_an_allocator {
     use super::*;
+    use quorate::__private::sandbox::Fuse;
     use quorate::codec::{Malformed, NoRoom, Sink};
     use quorate::id::ClientId;
     use quorate::member::{Raft, Start};
@@ -355,6 +356,67 @@ mod without_an_allocator {
                 group.users[0] = group.new_user(0).unwrap();
                 let outcome = group.ask(0, &Request::Normal(write(9, nth % 20)));
                 assert!(matches!(outcome, Ok(Outcome::Done(_))), "{nth}: {outcome:?}");
+            }
+        });
+    }
+
+    /// The kinds of the records in the image with which a file begins.
+    fn image_of(mut file: &[u8]) -> Vec<u8> {
+        let head = 0x51;
+        let seal = 0xa5;
+        let mut records = Vec::new();
+        while let Some(([kind, length @ ..], rest)) = file.split_first_chunk::<5>() {
+            // The seal after the head only switches the checksum.
+            if *kind == seal && records.last() != Some(&head) {
+                break;
+            }
+            records.push(*kind);
+            file = &rest[u32::from_le_bytes(*length) as usize..];
+        }
+        records
+    }
+
+    /// A file grows to three times its image. So an image with obsolete payloads needs a larger flash than the member did before.
+    #[test]
+    fn the_image_of_a_start_has_no_payloads_from_below_the_stable_checkpoint() {
+        on_a_large_stack(|| {
+            let council_image = 20;
+            let payload = 22;
+            let group = &mut founded();
+            let mut most = 0;
+            for commands in 1..=8 {
+                (0..commands).for_each(|_| _ = add(group, Request::Critical));
+                group.run(Span::secs(2));
+                group.start(1).unwrap();
+                group.run(Span::millis(100));
+                let image = image_of(&group.hosts[1].disk.read().concat());
+                assert!(image.contains(&council_image));
+                most = most.max(image.iter().filter(|it| **it == payload).count());
+            }
+            assert!(most <= 4, "an image has {most} payloads, and the window has 4 positions");
+        });
+    }
+
+    /// The council's log has differences of states, and several checkpoints after its image. A member that was cut off fetches a state.
+    #[test]
+    fn a_power_failure_in_any_step_loses_no_critical_command() {
+        on_a_large_stack(|| {
+            let group = &mut founded();
+            for nth in 1..=120 {
+                let at = usize::try_from(group.rng.below(4)).unwrap();
+                if nth % 10 < 3 {
+                    cut_off(group, 1);
+                } else {
+                    cut_off(group, 0);
+                    let outputs = u8::try_from(group.rng.below(120)).unwrap();
+                    group.hosts[at].fuse = Some(Fuse::After(outputs));
+                }
+                assert_eq!(add(group, Request::Critical), Outcome::Done(Response::Count(nth)));
+                group.hosts[at].fuse = None;
+                for other in (0..4).filter(|it| *it == at || nth % 17 == 0) {
+                    group.crash(other);
+                    group.start(other).unwrap();
+                }
             }
         });
     }
