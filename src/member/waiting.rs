@@ -271,7 +271,7 @@ impl Context<'_> {
         match output {
             replica::Output::Submitted { first, count } if core::mem::take(is_submitting) => {
                 window.sent(self.now.mono, first.index.number());
-                // There is room for a whole log.
+                // `next_batch` has taken no more than there is room for.
                 callers
                     .iter()
                     .zip(0..count)

@@ -1,5 +1,6 @@
 //! Restores a member from its records. The host gives those of the log in the order of their writing, and then the states.
 
+use super::payloads::is_needed;
 use super::{CouncilMember, LastRequest, SignedRequest};
 use crate::bounded::{List, Shared};
 use crate::certificates::{
@@ -7,6 +8,7 @@ use crate::certificates::{
 };
 use crate::codec::Malformed;
 use crate::id::{Digest, Index};
+use crate::limits::IS_INLINE;
 use crate::pbft::{Checkpoint, Write};
 use crate::state_machine::StateMachine;
 
@@ -147,6 +149,22 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             self.council.recover(*checkpoint, bytes)?;
         }
         self.executed.follow(self.council.clients());
+        if IS_INLINE {
+            self.drop_replayed_payloads();
+        }
         Ok(())
+    }
+
+    /// A board's log also has the payloads that a stable checkpoint has removed since its last image. The image of this start would repeat
+    /// them, and the file grows to three times that image. The machine has not got the new-view message yet, so what that claims stays.
+    fn drop_replayed_payloads(&mut self) {
+        let low = self.council.pbft().stable().checkpoint.index;
+        let is_claimed = |digest: Digest| {
+            let changes = self.vault.new_view().into_iter().flat_map(|it| it.changes.iter());
+            let mut claims = changes.flat_map(|(_, change)| change.claims.iter());
+            claims.any(|it| it.index > low && it.value.digest == digest)
+        };
+        self.payloads
+            .retain(|it, (at, _)| *at > low || is_needed(&self.council, *it) || is_claimed(*it));
     }
 }
