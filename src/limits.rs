@@ -32,7 +32,7 @@
 //! | `QUORATE_ACTORS` | [`ACTORS`]; to merge, more than the members, and one more for each slot that gets a successor | 4 to 256 |
 //! | `QUORATE_TEXT` | [`TEXT`] | 1 to 1,024 |
 //!
-//! A value that is no number or outside its range stops the build. Sessions, leases, names, requests and the limits of documents must be
+//! A value that is no number or outside its range stops the build. Sessions, leases, names, requests, the window and the limits of documents must be
 //! the same for all members of a group. A [`Member`](crate::member::Member) ignores others whose capacities differ, and
 //! [says](crate::member::ConfigError::Capacity) which one is too low for its modes.
 //!
