@@ -2,12 +2,13 @@
 
 use super::states::{ANN, BOB, Size};
 use super::world::{LIAR, SMALL, World};
-use quorate::Machine;
 use quorate::group::{Decree, Group, Input, Mode, client_of};
 use quorate::id::Slot;
 use quorate::limits::Limits;
 use quorate::replica::{self, Replica};
+use quorate::rules::RulesNumber;
 use quorate::time::Span;
+use quorate::{Machine, StateMachine};
 
 /// Ten election timeouts, and the time for an opening.
 const RETURN: u64 = 1_600;
@@ -118,4 +119,36 @@ fn the_last_room_for_openings_goes_to_no_liar_and_no_lone_request() {
     world.step(0, Input::Request { client: BOB, sequence: 1 });
     assert_eq!(epochs_ended_by_liar(world), 0);
     assert_eq!(world.modes(), [Mode::Open; 3]);
+}
+
+#[test]
+fn a_member_returns_that_has_left_alone_after_the_rules_were_raised() {
+    let world = &mut after_a_command(World::new(SMALL, Size::default).electing());
+    world.step(0, Input::Request { client: BOB, sequence: 1 });
+    world.run(500);
+    assert_eq!(world.groups[0].mode(), Mode::Open);
+    world.charter.set_rules_number(RulesNumber::NEWEST);
+    let charter = world.charter.clone();
+    world.step(0, Input::Charter(&charter));
+    world.step(0, Input::Request { client: BOB, sequence: 2 });
+    world.run(200);
+    assert_eq!(world.groups[0].mode(), Mode::Closed);
+    world.run(RETURN);
+    assert_eq!(world.modes(), [Mode::Open; 3]);
+}
+
+/// The member knows only an epoch that allows early reports, and the others are in one that does not.
+#[test]
+fn a_request_at_a_member_that_has_missed_an_opening_ends_no_later_epoch() {
+    let world = &mut after_a_command(World::new(SMALL, Size::default));
+    world.is_up[0] = false;
+    assert_eq!(epochs_ended_by_liar(world), 1);
+    let before = epoch(world);
+    world.is_up[0] = true;
+    world.step(0, Input::Request { client: BOB, sequence: 1 });
+    assert_eq!(world.groups[0].mode(), Mode::Closed);
+    world.tell_charter();
+    world.run(RETURN);
+    assert_eq!(world.modes(), [Mode::Open; 3]);
+    assert_eq!(epoch(world), before);
 }
