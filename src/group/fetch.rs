@@ -11,9 +11,10 @@
 //! - If a later turn has brought no entries, the next member goes on too, because up to `f` members may be down.
 //! - The member begins again if the first turn has brought no entries, or the digest is wrong. It also does if the last turns of `f + 1`
 //!   members have brought none, because no correct member can continue entries with false terms.
-//! - Each attempt begins with another member. Turns become twice as long when an attempt gives up entries after more than one turn. So in
-//!   the end one correct member has the time to send everything.
-//! - If a member answers only after its turn, its own turns become twice as long. So a liar lengthens no turn of another member that way.
+//! - Each attempt begins with another member. When an attempt gives up entries after more than one turn, turns become twice as long as its
+//!   first one. So in the end one correct member has the time to send everything.
+//! - If the first member of an attempt answers only after its turn, its own shortest turn becomes twice as long. So a liar's turns double
+//!   at most once for each attempt that it begins, as do those of a correct member that needs more time.
 //!
 //! If the log begins before all that the others still have, the member fetches a certified state.
 
@@ -29,7 +30,7 @@ use crate::replica::Entry;
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
 
-/// Attempts with turns of up to so many waits can be [excused](Fetching::excuse_attempt). Each doubles the turns, so at most five are.
+/// Attempts with turns of up to so many election timeouts can be [excused](Fetching::excuse_attempt). Each doubles the turns, so at most five are.
 const EXCUSED_TURN: u64 = 16;
 /// The longest wait for entries, in election timeouts.
 const LONGEST_WAIT: u64 = 4;
@@ -181,7 +182,7 @@ fn next_of(sources: Members, member: Slot) -> Slot {
 /// How late the answers of each source come.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 struct Lateness {
-    /// How often each source has answered after a turn that brought nothing.
+    /// How often each source has answered after the first turn of an attempt, which brought nothing.
     doublings: [u8; Members::MOST],
     /// The sources that have had such a turn, and have not answered since. A liar can send any number of answers, and only the first counts.
     awaited: Members,
@@ -190,8 +191,8 @@ struct Lateness {
 impl Lateness {
     const NONE: Self = Self { doublings: [0; Members::MOST], awaited: Members::NONE };
 
-    /// By this factor the turns of a source are longer than the shortest.
-    fn factor(&self, source: Slot) -> u64 {
+    /// The shortest turn of a source, in election timeouts.
+    fn shortest_turn(&self, source: Slot) -> u64 {
         2_u64.saturating_pow(self.doublings.get(source.position()).map_or(0, |it| u32::from(*it)))
     }
 
@@ -214,7 +215,7 @@ struct Fetching {
     held: EntryId,
     /// How often the member has begun, apart from excused attempts.
     attempts: usize,
-    /// The length of a turn, in waits for an answer.
+    /// The length of a turn, in election timeouts.
     turn: u64,
     /// The election timeout, which is the shortest wait.
     timeout: Span,
@@ -234,24 +235,25 @@ impl Fetching {
 
     /// Waits for the answer to a request, but not beyond the end of the turn.
     fn wait_for_entries(&mut self, now: Now, transfer: Transfer) {
-        let wait = self.timeout.times(self.lateness.factor(transfer.from).min(LONGEST_WAIT));
+        let wait = self.timeout.times(self.lateness.shortest_turn(transfer.from).min(LONGEST_WAIT));
         self.retry_at = now.mono.after(wait).min(transfer.turn.ends);
         self.transfer = Some(transfer);
     }
 
     /// The transfer with a turn that begins now.
     fn with_new_turn(&self, now: Now, transfer: Transfer) -> Transfer {
-        let waits = if transfer.kept == 0 { self.turn } else { self.turn.max(KEPT_TURN) };
-        let factor = self.lateness.factor(transfer.from);
-        let ends = now.mono.after(self.timeout.times(factor).times(waits));
+        let usual = if transfer.kept == 0 { self.turn } else { self.turn.max(KEPT_TURN) };
+        let timeouts = usual.max(self.lateness.shortest_turn(transfer.from));
+        let ends = now.mono.after(self.timeout.times(timeouts));
         let turn = Turn { began: now.mono, ends, after: transfer.after.index };
         Transfer { turn, is_continued: transfer.has_entries, ..transfer }
     }
 
     /// Turns have no bound: a liar may spoil every attempt in which one correct member does not send everything. A whole turn passes before
     /// each doubling, so turns grow only in proportion to the time that the fetch has taken.
-    const fn lengthen_turns(&mut self) {
-        self.turn = self.turn.saturating_mul(2);
+    fn lengthen_turns(&mut self) {
+        let shortest = self.transfer.map_or(1, |it| self.lateness.shortest_turn(it.first));
+        self.turn = self.turn.max(shortest).saturating_mul(2);
     }
 
     /// Does not count an attempt that has brought entries until turns brought none. Behind a narrow link the first turns are too short,
@@ -419,9 +421,9 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         it: Transfer,
         out: &mut GroupOutbox<'_, X>,
     ) -> Result<(), Refused> {
-        let lateness = &mut self.fetching(now).lateness;
-        lateness.awaited = lateness.awaited.with(it.from);
         if !it.has_entries {
+            let lateness = &mut self.fetching(now).lateness;
+            lateness.awaited = lateness.awaited.with(it.from);
             return self.begin_again(now, false, out);
         }
         let sources = self.decided.sources(self.me());

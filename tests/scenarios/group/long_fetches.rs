@@ -28,6 +28,8 @@ enum Reply {
     True(u64),
     FalsePayload(u64),
     FalseTerm(u64),
+    /// The true answer, but only once another source is asked, and again for each further request to another source.
+    AfterItsTurn,
 }
 
 /// Member 0 has committed some entries of the epoch, and lacks so many commands of two entries each.
@@ -59,7 +61,7 @@ fn answer(world: &mut World<Size>, source: usize, request: Fetch, reply: Reply) 
     segment.count = 1;
     let delay = match reply {
         Reply::True(delay) if log.contains(request.after) => delay,
-        Reply::True(_) | Reply::Nothing => return,
+        Reply::True(_) | Reply::Nothing | Reply::AfterItsTurn => return,
         Reply::FalsePayload(delay) => {
             entries[0].body = Body::Due(7);
             delay
@@ -93,6 +95,7 @@ fn fetch(
     let epoch = world.groups[0].replica().raft().term().epoch();
     let mut reached = Index::ZERO;
     let mut given_up = 0;
+    let mut withheld = None;
     world.critical(ANN, 3);
     for millis in 0..seconds * 1_000 {
         world.run(1);
@@ -101,7 +104,13 @@ fn fetch(
             given_up += reached.above(index.max(commit));
             reached = index;
             let progress = index.number().checked_sub(commit.number());
-            answer(&mut world, source, request, reply(Asked { source, millis, progress }));
+            let reply = reply(Asked { source, millis, progress });
+            answer(&mut world, source, request, reply);
+            if matches!(reply, Reply::AfterItsTurn) {
+                withheld = Some((source, request));
+            } else if let Some((liar, request)) = withheld.filter(|it| it.0 != source) {
+                answer(&mut world, liar, request, Reply::True(1));
+            }
         }
         let member = &world.groups[0];
         if member.mode() == Mode::Open && member.replica().raft().term().epoch() > epoch {
@@ -179,4 +188,56 @@ fn a_member_distrusts_its_commit_index_after_five_excused_attempts() {
     };
     assert!(fetch(behind_by(5), 120, reply).is_some());
     assert_eq!(trusting, 6);
+}
+
+/// The turns of three sources take 450 ms, so some of these answers come in a later turn of their own source.
+#[test]
+fn a_fetch_from_the_only_source_with_the_entries_ends_whatever_its_delay() {
+    for delay in [149, 150, 151, 450, 500, 600, 900] {
+        for other in [Reply::Nothing, Reply::FalsePayload(1), Reply::AfterItsTurn] {
+            let reply = |it: Asked| [other, Reply::True(delay), Reply::Nothing][it.source - 1];
+            assert!(fetch(behind_by(1), 120, reply).is_some(), "answers take {delay} ms");
+        }
+    }
+}
+
+/// The liar answers twice after each of its turns.
+#[test]
+fn late_and_repeated_answers_lengthen_only_the_turns_of_their_source() {
+    for liar in 1..4 {
+        let mut turns: Vec<Asked> = Vec::new();
+        let reply = |it: Asked| {
+            if turns.last().is_none_or(|last| last.source != it.source) {
+                turns.push(it);
+            }
+            if it.source == liar { Reply::AfterItsTurn } else { Reply::Nothing }
+        };
+        assert_eq!(fetch(behind_by(1), 8, reply), None);
+        for source in 1..4 {
+            let own = turns.windows(2).filter(|it| it[0].source == source);
+            let lengths: Vec<_> = own.map(|it| it[1].millis - it[0].millis).take(4).collect();
+            let expected = if source == liar { [150, 300, 600, 1_200] } else { [150; 4] };
+            assert_eq!(lengths, expected, "member {source}, while member {liar} lies");
+        }
+    }
+}
+
+/// Beside the liar's first turn the correct sources seem slow, so they pass on about 30 turns. They need 15 s for the other entries.
+#[test]
+fn a_liar_that_is_fast_once_and_then_late_does_not_stall_a_fetch() {
+    let reply = |it: Asked| match it.source {
+        2 if it.progress < Some(100) => Reply::True(1),
+        2 => Reply::AfterItsTurn,
+        _ => Reply::True(100),
+    };
+    assert_eq!(fetch(behind_by(100), 60, reply), Some(0));
+}
+
+/// Member 2 needs a turn of 4 s, and member 3 lacks the entries. The liar's turns must not grow faster than those of member 2.
+#[test]
+fn a_late_liar_does_not_stall_a_fetch_from_the_only_source_with_the_entries() {
+    for faulty in [Reply::Nothing, Reply::AfterItsTurn] {
+        let reply = |it: Asked| [faulty, Reply::True(20), Reply::Nothing][it.source - 1];
+        assert!(fetch(behind_by(100), 60, reply).is_some());
+    }
 }
