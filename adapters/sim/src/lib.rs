@@ -2,6 +2,9 @@
 //! that exist only in memory. Everything that it chooses comes from a seed, so the same seed always
 //! gives the same run.
 //!
+//! It belongs to none of Quorate's three tiers, and runs two of them: the core, `quorate`, and the server. The thin adapters have no rule
+//! of a protocol. To test a state machine of your own in a `Member`, use `quorate::member::fuzz`.
+//!
 //! Begin with `Simulation`, which needs the feature `swarm` and the default features. It runs your `Application` in whole servers of every kind, with crashes,
 //! partitions, faulty disks and a lying member. A failure names the mistake, and lists the few commands that show it.
 //!
