@@ -153,6 +153,7 @@ mod without_an_allocator {
     use super::*;
     use quorate::__private::sandbox::Fuse;
     use quorate::codec::{Malformed, NoRoom, Sink};
+    use quorate::hlc::Stamp;
     use quorate::id::ClientId;
     use quorate::member::{Raft, Start};
     use quorate::{Position, StateMachine};
@@ -191,6 +192,84 @@ mod without_an_allocator {
             assert_eq!(resize(700), Outcome::Done(0));
             assert_eq!(resize(800), Outcome::Refused(Refusal::StateTooLarge));
             assert_eq!(resize(10), Outcome::Done(700));
+        });
+    }
+
+    /// A command sets the number of its bytes. With [`TICKING`] bytes, a command that changes nothing is always due.
+    #[derive(Clone)]
+    struct Blob(u32);
+
+    /// States of so many bytes fit no snapshot.
+    const OVERFLOWING: u32 = BOARD.snapshot as u32 + 1;
+    const TICKING: u32 = OVERFLOWING + 1;
+
+    impl StateMachine for Blob {
+        type Command = u32;
+        type Response = ();
+
+        fn apply(&mut self, _: Position, length: &u32) {
+            self.0 = *length;
+        }
+
+        fn due(&self) -> Option<(Stamp, u32)> {
+            (self.0 == TICKING).then_some((Stamp::ZERO, TICKING))
+        }
+
+        fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+            sink.put(&vec![7; self.0 as usize])
+        }
+
+        fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+            self.0 = bytes.len() as u32;
+            Ok(())
+        }
+    }
+
+    type Blobs = Sandbox<Raft<Blob>>;
+
+    /// A group with a log of so many entries, after these commands.
+    fn resized(entries: usize, lengths: impl IntoIterator<Item = u32>) -> Blobs {
+        let config = Blobs::config(3).with_limits(Limits { entries, ..BOARD });
+        let mut group = Blobs::new(&config, Blob(0), 1).unwrap();
+        for length in lengths {
+            assert_eq!(group.ask(0, &Request::Normal(length)), Ok(Outcome::Done(())));
+            group.run(Span::millis(100));
+        }
+        group
+    }
+
+    /// A new client needs two entries: one for its session, and one for its command.
+    fn is_emptied_by_a_new_client(group: &mut Blobs) -> bool {
+        group.ask(1, &Request::Normal(0)) == Ok(Outcome::Done(()))
+    }
+
+    #[test]
+    fn due_commands_leave_room_to_shrink_a_state_that_fits_no_snapshot() {
+        on_a_large_stack(|| {
+            let group = &mut resized(BOARD.entries, [TICKING]);
+            group.run(Span::secs(30));
+            assert!(is_emptied_by_a_new_client(group));
+        });
+    }
+
+    /// The state overflows at each place of the log. At the last places, that command itself leaves no room.
+    #[test]
+    fn a_node_that_joins_leaves_room_to_shrink_a_state_that_fits_no_snapshot() {
+        on_a_large_stack(|| {
+            // So near the limit, members measure the state after each entry.
+            let large = std::iter::repeat(OVERFLOWING / 4 * 3);
+            let overflowed = |before| resized(16, large.clone().take(before).chain([OVERFLOWING]));
+            let has_room = |before: &usize| is_emptied_by_a_new_client(&mut overflowed(*before));
+            let places = Vec::from_iter((4..12).filter(has_room));
+            assert!(places.len() >= 5, "{places:?}");
+            for before in places {
+                let group = &mut overflowed(before);
+                group.add_host(NodeId::new(4), Disk::default()).unwrap();
+                group.run(Span::secs(5));
+                assert!(is_emptied_by_a_new_client(group), "after {before} commands");
+                group.run(Span::secs(5));
+                assert!(group.members().all(|it| it.voters().count() == 4));
+            }
         });
     }
 

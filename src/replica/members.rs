@@ -25,6 +25,7 @@
 use super::raft_outbox::Source;
 use super::{Body, Output, Replica};
 use crate::id::{EntryId, Incarnation, Members, Slot};
+use crate::limits::Limit;
 use crate::machine::{Outbox, Refused};
 use crate::membership::Address;
 use crate::membership::roster::{Command, MemberId, Step, Unfit};
@@ -169,6 +170,9 @@ impl<S: StateMachine> Replica<S> {
     ) -> Result<(), Refused> {
         let propose = raft::Input::Propose { count: 1 };
         self.raft.check(&propose)?;
+        if self.postpones_roster() {
+            return Err(Refused::Full(Limit::Entries));
+        }
         self.roster.check(&command).map_err(Refused::Unfit)?;
         if let Command::Dismiss(life) = command {
             self.check_dismissal(life)?;
@@ -187,7 +191,7 @@ impl<S: StateMachine> Replica<S> {
         now: Now,
         out: &mut X,
     ) -> Result<bool, Refused> {
-        if self.roster.is_empty() {
+        if self.roster.is_empty() || self.postpones_roster() {
             return Ok(false);
         }
         let Some(sight) = self.raft.sight(self.roster_config.evict_after) else { return Ok(false) };

@@ -18,7 +18,7 @@
 use super::{Output, Replica};
 use crate::event::Event;
 use crate::id::Index;
-use crate::limits::LONGEST_SNAPSHOT;
+use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
 use crate::machine::Outbox;
 use crate::state_machine::StateMachine;
 use crate::time::Instant;
@@ -139,9 +139,23 @@ impl<S: StateMachine> Replica<S> {
 
     /// Whether the rest of the log is kept for commands that shrink the state.
     pub(super) fn spares_log(&self) -> bool {
-        self.overflows()
-            && self.size.reserved.is_some()
-            && self.window.len() >= (self.raft.usual_entries() / 4).saturating_mul(3)
+        self.overflows() && self.size.reserved.is_some() && self.is_in_last_quarter_of_log()
+    }
+
+    /// On a board, the entries that are kept for elections can be half of the log. No command can use them, so they count as used.
+    fn is_in_last_quarter_of_log(&self) -> bool {
+        let quarter = self.raft.usual_entries() / 4;
+        if IS_INLINE {
+            self.raft.room_for_proposals() <= quarter as u64
+        } else {
+            self.window.len() >= quarter.saturating_mul(3)
+        }
+    }
+
+    /// Whether changes of the members wait until the state fits a snapshot. On a board, one change can take all the entries that are
+    /// [spared](Self::spares_log). No command could shrink the state then, so the group would stand still.
+    pub(super) fn postpones_roster(&self) -> bool {
+        IS_INLINE && self.spares_log()
     }
 
     /// Whether the state may overflow before this member sees it. That is so if the entries that are not applied yet and `more` commands
