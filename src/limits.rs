@@ -29,7 +29,7 @@
 //! | `QUORATE_DOCUMENT` | [`DOCUMENT`] | 256 to 65,536 |
 //! | `QUORATE_VALUES` | [`VALUES`]; half of them are kept for changes of other members | 8 to 4,096 |
 //! | `QUORATE_PART` | [`PART`]; to merge, at least the members | 2 to the values |
-//! | `QUORATE_ACTORS` | [`ACTORS`]; to merge, more than the members, and one more for each slot that gets a successor | 4 to 256 |
+//! | `QUORATE_ACTORS` | [`ACTORS`]; to merge, more than the members, and with successors three for each member | 4 to 256 |
 //! | `QUORATE_TEXT` | [`TEXT`] | 1 to 1,024 |
 //!
 //! A value that is no number or outside its range stops the build. Sessions, leases, names, requests, the window and the limits of documents must be

@@ -3,7 +3,7 @@
 use crate::bounded::Map;
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::hlc::Stamp;
-use crate::id::{EntryId, Index, Slot};
+use crate::id::{EntryId, Index, Members, Slot};
 use crate::limits::ACTORS;
 use crate::state_machine::Position;
 
@@ -214,6 +214,24 @@ impl VersionVector {
     pub(super) fn keeps_room_for_log(&self, actors: impl Iterator<Item = Actor>) -> bool {
         let new = actors.filter(|it| *it != Actor::LOG && self.of(*it) == Stamp::ZERO).count();
         self.of(Actor::LOG) > Stamp::ZERO || new == 0 || self.len().saturating_add(new) < ACTORS
+    }
+
+    /// Whether a member may use its actor without a quorum, so that its changes and those of the `others` can all be merged.
+    ///
+    /// The first owner of a slot always may. A later one needs a place for itself, for each other slot that has no actor yet, and for each
+    /// other successor. At most so many `successors` are members, this one included. Without this rule, two boards could each confirm changes
+    /// for the last free place.
+    pub(crate) fn has_place_for(&self, me: Actor, others: Members, successors: usize) -> bool {
+        let first_of = |slot| Actor::new(slot, Index::ZERO);
+        if me.0 <= 0xff || self.of(me) > Stamp::ZERO {
+            return true;
+        }
+        let has_actor = |slot| self.iter().any(|it| first_of(slot).is_followed_by(it.0));
+        let unused = others.iter().filter(|it| !has_actor(*it)).count();
+        let members = others.len().saturating_add(1);
+        let new = unused.saturating_add(successors.max(1)).min(members);
+        let log = usize::from(self.of(Actor::LOG) == Stamp::ZERO);
+        self.len().saturating_add(new).saturating_add(log) <= ACTORS
     }
 
     pub(super) fn raise(&mut self, actor: Actor, to: Stamp) {

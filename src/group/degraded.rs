@@ -24,7 +24,8 @@
 //!    The time counts anew with each part of a long merge that the log takes.
 //! 9. Before the copy learns that an actor has retired, the host keeps that actor's changes that the log may lack: `keep_retiring`.
 //! 10. A copy refuses a value with which its merge might not fit, as far as the member knows the log. Where all members can add a value at the
-//!     same place, each gets an equal part of the values that the log's document has room for.
+//!     same place, each gets an equal part of the values that the log's document has room for. A member takes no change if that document might
+//!     have no place for its actor: `VersionVector::has_place_for`.
 //! 11. Changes for which the log has no room stay with their member, which says so once. The leader checks each part again: `room`. It pauses
 //!     between merges that have no effect: `attempts`.
 //!
@@ -332,6 +333,11 @@ impl<S: Mergeable> Degraded<S> {
         if self.is_overdue(now.mono) || self.diverged() >= self.config.bytes {
             self.must_begin = self.copy.is_none() && self.config.longest > Span::ZERO;
             return Err(Refused::Diverged);
+        }
+        let known = present.state.document().seen();
+        let successors = beside.successors.unwrap_or(usize::MAX);
+        if !known.has_place_for(known.successor_of(self.me), present.others, successors) {
+            return Err(Refused::NeedsQuorum);
         }
         let weight = usize::try_from(S::weight(command)).unwrap_or(usize::MAX).max(beside.weight);
         // The default weight is the size of the type. Without an allocator that has room for a whole merge, so the encoding says more.

@@ -178,6 +178,7 @@ impl<M: Mode<State: Mergeable>> Merging<M> {
             weight,
             pieces: inner.replica().state().pieces.len(),
             is_submitting: kept.merge.is_some(),
+            successors: inner.successors(),
         };
         degraded.step_beside(
             now,

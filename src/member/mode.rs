@@ -143,6 +143,10 @@ pub(super) trait Drive<S: State, K>: Sized + BackUp<K> {
     fn status(&self) -> Status;
     fn replica(&self) -> &Replica<Encoded<S>>;
     fn node_at(&self, slot: Slot) -> Option<NodeId>;
+    /// At most so many members have got their slots after the founding, if the mode can tell.
+    fn successors(&self) -> Option<usize> {
+        None
+    }
     /// The nodes that are added, and do not vote yet.
     fn pending(&self) -> List<NodeId, { MOST.members }> {
         List::new()

@@ -71,6 +71,8 @@ pub struct Beside<'a> {
     /// [`Output::Merge`].
     pub(crate) pieces: usize,
     pub(crate) is_submitting: bool,
+    /// At most so many members are not the first owners of their slots. Without a number, all may be.
+    pub(crate) successors: Option<usize>,
 }
 
 /// A step of the machine beside this replica.

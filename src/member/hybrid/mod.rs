@@ -432,6 +432,11 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
         self.constitution().node_at(slot).map(|it| it.id)
     }
 
+    /// Each generation admits one node at most.
+    fn successors(&self) -> Option<usize> {
+        self.constitution().charter().generation().try_into().ok()
+    }
+
     fn pending(&self) -> List<NodeId, { MOST.members }> {
         let charter = self.constitution().charter();
         let unproven = charter.pending().iter().map(|it| it.seat.node);
