@@ -124,7 +124,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn install<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) -> Result<(), Refused> {
         let (base, end) = (self.opening().base, self.opening().end);
         self.replica.set_members(self.decided.members());
@@ -164,7 +164,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         now: Now,
         prev: EntryId,
         (term, entries): (Term, &[Entry<S::Command>]),
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) -> Result<(), Refused> {
         let raft = self.replica.raft();
         let has_term = |index: Index| raft.log().term_at(index) == Some(term);
@@ -184,6 +184,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         let is_opening = term == self.opening().term();
         let age = if is_opening { self.decrees.age_of_opening(now.mono) } else { Span::ZERO };
         let before = *self.replica.steady_clock();
+        self.make_room(out);
         self.replica.append_certified(now, sender, prev, (term, entries), age, out)?;
         self.replica.steady_clock_mut().forgive_since(&before);
         if is_opening {
@@ -198,7 +199,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         &mut self,
         now: Now,
         end: Point,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) -> Result<(), Refused> {
         self.certified.set_end(Some(end));
         self.fetcher.stop();
@@ -218,6 +219,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
             self.fetcher.begin_after(first);
             out.event(Event::EpochOpened { epoch: self.opening().epoch });
         }
+        self.make_room(out);
         self.replica.certify(now, end.entry, out)
     }
 
@@ -239,7 +241,11 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
 
     /// Drops the entries after `last`, because a liar has sent them. The certified log stays: all correct members may have been
     /// misled, and then no other has it (C12).
-    fn go_back<X: Outbox<Output> + ?Sized>(&mut self, last: Index, out: &mut GroupOutbox<'_, X>) {
+    fn go_back<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        last: Index,
+        out: &mut GroupOutbox<'_, Self, X>,
+    ) {
         out.event(Event::Misled { from: last.next() });
         self.roll_back(last, out);
     }
@@ -248,10 +254,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn roll_back<X: Outbox<Output> + ?Sized>(
         &mut self,
         last: Index,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) {
         self.certified.forget_hash();
-        if self.replica.roll_back(last, &self.founded).is_err() {
+        if self.replica.roll_back(last).is_err() {
             self.replica.stop(out);
         }
     }

@@ -255,7 +255,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn take_checkpoint<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) {
         #[cfg(feature = "alloc")]
         self.watch_host(now);
@@ -306,7 +306,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn compact<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) -> Result<(), Refused> {
         let newest = *self.checkpoint();
         let Some(taken) = self.snapshots.stored().filter(|it| it.is_at(&newest.at)) else {
@@ -324,6 +324,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         {
             out.event(Event::TooSlow { member });
         }
+        self.make_room(out);
         self.replica.step(now, replica::Input::Stored(taken.snapshot), out)?;
         let start = self.replica.raft().log().start().index;
         if self.certified.end().is_none_or(|it| it.entry.index < start) {

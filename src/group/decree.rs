@@ -219,7 +219,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn send_decree<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) {
         let Some(sequence) = self.next_decree() else { return };
         if self.mode() == Mode::Closed && self.decrees.has_news(self.decided.queued()) {

@@ -276,7 +276,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn close<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) -> Result<(), Refused> {
         let is_due = self.must_leave() && now.mono >= self.may_leave_at();
         if !is_due || self.mode() != Mode::Open {
@@ -286,6 +286,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         out.event(Event::EpochLeft { epoch });
         self.epoch.leave(self.decided.is_closing());
         self.epoch.left_at = (self.decided.rules() >= RulesNumber::SEVENTH).then_some(now.mono);
+        self.make_room(out);
         self.replica.enter_epoch(now, epoch.saturating_add(1), out)?;
         self.watch_interruption(now);
         Ok(())
@@ -295,7 +296,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn campaign<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) -> Result<(), Refused> {
         if !self.epoch.take_campaign(now.mono) {
             return Ok(());
@@ -303,6 +304,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if !self.takes_part() || self.replica.raft().term() != self.opening().term() {
             return Ok(()); // The epoch has ended, or another member was faster.
         }
+        self.make_room(out);
         self.replica.campaign(now, self.decided.sender(self.me()), out)
     }
 }

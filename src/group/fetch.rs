@@ -354,7 +354,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         &mut self,
         now: Now,
         certified: Point,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) {
         let is_first = !self.fetcher.is_fetching();
         let fetching = *self.fetching(now);
@@ -375,7 +375,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         &mut self,
         now: Now,
         transfer: Transfer,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) {
         let transfer = self.fetching(now).with_new_turn(now, transfer);
         self.ask(now, transfer, out);
@@ -386,7 +386,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         &mut self,
         now: Now,
         it: Transfer,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) {
         let sources = self.decided.sources(self.me());
         let entries = it.after.index.above(it.turn.after);
@@ -419,7 +419,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         &mut self,
         now: Now,
         it: Transfer,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) -> Result<(), Refused> {
         if !it.has_entries {
             let lateness = &mut self.fetching(now).lateness;
@@ -440,7 +440,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         &mut self,
         now: Now,
         transfer: Transfer,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) {
         self.fetching(now).wait_for_entries(now, transfer);
         let request = Fetch { epoch: self.opening().epoch, after: transfer.after };
@@ -451,7 +451,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn fetch_again<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) -> Result<(), Refused> {
         match self.fetcher.transfer() {
             Some(it) if now.mono < it.turn.ends => self.ask(now, it, out),
@@ -466,7 +466,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         &mut self,
         now: Now,
         was_turn_short: bool,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) -> Result<(), Refused> {
         if was_turn_short {
             self.fetching(now).lengthen_turns();
@@ -490,7 +490,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn fetch_state<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) {
         let timeout = self.election_timeout();
         self.fetching(now).wait_for_state(now, timeout);
@@ -504,7 +504,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         now: Now,
         from: Slot,
         (segment, entries): (Segment, &[Entry<S::Command>]),
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) -> Result<(), Refused> {
         let Some(fetching) = &mut self.fetcher.fetching else { return Ok(()) };
         fetching.lateness.hear(from, fetching.transfer.is_none_or(|it| it.from != from));
@@ -563,7 +563,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         &mut self,
         now: Now,
         bytes: &[u8],
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) {
         let checkpoint = *self.checkpoint();
         let is_wanted =

@@ -76,7 +76,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(crate) fn adopt<X: Outbox<Output> + ?Sized>(&mut self, it: EncodedCheckpoint, out: &mut X) {
         if self.awaits_checkpoint(&it) {
             let at = it.encoded.at();
-            let out = &mut GroupOutbox { out, is_silent: true };
+            let out = &mut GroupOutbox { out, drain: |_: &Self, _| (), is_silent: true };
             match self.replica.adopt_checkpoint(it.encoded, out) {
                 Some(snapshot) => self.snapshots.take(snapshot, it.state),
                 None => self.snapshots.note_too_large(at),

@@ -146,13 +146,14 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn appoint<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) -> Result<(), Refused> {
         let is_first = self.replica.raft().term() == self.opening().term();
         let Some(leader) = self.decided.leader().filter(|_| is_first && self.takes_part()) else {
             return Ok(());
         };
         out.is_silent = false;
+        self.make_room(out);
         self.replica.appoint(now, leader, self.opening().end.entry, out)
     }
 }

@@ -127,6 +127,7 @@ pub use input::Input;
 pub(crate) use large::EncodedCheckpoint;
 pub use older::HeldBack;
 pub use opening::{COMMANDS, Checkpoint, Critical, OPERATOR, Opening, client_of, lister_of};
+pub(crate) use outbox::UNDRAINED;
 pub use output::Output;
 #[cfg(feature = "alloc")]
 pub use owned::OwnedInput;

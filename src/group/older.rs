@@ -199,7 +199,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn ask_older_programs<X: Outbox<Output> + ?Sized>(
         &self,
         to: Members,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) {
         if self.older.may_ask && self.may_have_older_programs() {
             let epoch = self.opening().epoch;
@@ -213,7 +213,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         now: Now,
         from: Slot,
         word: HeldBack,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) {
         if !self.may_have_older_programs() || !self.decided.sources(self.me()).contains(from) {
             return;
@@ -345,12 +345,13 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn hand_over_in_doubt<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) -> Result<(), Refused> {
         let patience = self.election_timeout().times(LONGEST_DOUBT);
         let is_over = self.older.doubts_since.is_some_and(|it| now.mono.since(it) >= patience);
         if is_over && self.replica.raft().leads() {
             self.older.doubts_since = Some(now.mono);
+            self.make_room(out);
             self.replica.step(now, replica::Input::StepDown, out)?;
         }
         Ok(())

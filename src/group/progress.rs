@@ -86,7 +86,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn watch_council<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) {
         if !(self.decided.has_reported() && self.decided.is_closing()) {
             self.progress.trust_council();

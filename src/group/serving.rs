@@ -81,7 +81,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         now: Now,
         from: Slot,
         request: Fetch,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) {
         if request == Fetch::LAGGING {
             self.serving.lagging = from;
@@ -101,7 +101,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn answer_early_fetches<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) {
         let due = self.serving.early.iter().filter(|it| it.1.epoch <= self.certified_epoch());
         for to in due.map(|it| *it.0).collect::<Members>().iter() {
@@ -117,7 +117,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         to: Slot,
         request: Fetch,
         most: usize,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) {
         let Fetch { epoch, after } = request;
         let log = self.replica.raft().log();

@@ -1,7 +1,7 @@
 //! A step of a member: it passes the input on, and then makes the replica follow the charter.
 
 use super::forged::{is_forged, is_reserved_request};
-use super::outbox::GroupOutbox;
+use super::outbox::{Drain, GroupOutbox};
 use super::{Charter, Command, Group, HashFunction, Input, Mode, Output};
 use crate::event::{Event, Ignored};
 use crate::id::Members;
@@ -24,6 +24,33 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
         out: &mut X,
     ) -> Result<(), Refused> {
         check_outbox(out, self.max_outputs())?;
+        self.step_draining(now, input, out, |_, _| ())
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        if self.replica.raft().stopped().is_some() {
+            return None;
+        }
+        self.schedule.deadline(self.replica.deadline())
+    }
+
+    fn max_outputs(&self) -> usize {
+        let own = self.replica.raft().config().limits.members.saturating_add(7);
+        self.replica.max_outputs().saturating_mul(SUBSTEPS).saturating_add(own)
+    }
+}
+
+impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
+    /// A step with an outbox that has room for only [`UNDRAINED`](super::UNDRAINED) outputs. Without an allocator, the group lets `drain`
+    /// empty it between the steps of the replica.
+    #[inline(always)]
+    pub(crate) fn step_draining<X: Outbox<Output> + ?Sized>(
+        &mut self,
+        now: Now,
+        input: Input<'_, S::Command, H>,
+        out: &mut X,
+        drain: Drain<Self, X>,
+    ) -> Result<(), Refused> {
         if self.replica.raft().stopped().is_some() {
             return Err(Refused::Stopped);
         }
@@ -34,7 +61,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
         }
         let mode = if is_steady { Mode::Open } else { self.mode() };
         let takes_part = mode == Mode::Open;
-        let out = &mut GroupOutbox { out, is_silent: !takes_part };
+        let out = &mut GroupOutbox { out, drain, is_silent: !takes_part };
         match (&input, mode) {
             _ if is_word => {}
             (Input::Charter(charter), _) => self.learn(charter),
@@ -67,6 +94,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
             (Input::Replica(input), _) => self.step_replica(now, takes_part, input, out)?,
         }
         if let Some(held) = self.replica.take_held() {
+            self.make_room(out);
             self.commit_proposals(now, held, out)?;
         }
         if is_steady {
@@ -77,20 +105,6 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
         self.settle(now, out)
     }
 
-    fn deadline(&self) -> Option<Instant> {
-        if self.replica.raft().stopped().is_some() {
-            return None;
-        }
-        self.schedule.deadline(self.replica.deadline())
-    }
-
-    fn max_outputs(&self) -> usize {
-        let own = self.replica.raft().config().limits.members.saturating_add(7);
-        self.replica.max_outputs().saturating_mul(SUBSTEPS).saturating_add(own)
-    }
-}
-
-impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Takes over what the charter says.
     #[inline(never)]
     fn learn(&mut self, charter: &Charter<S::Command, H>) {
@@ -170,11 +184,12 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     fn settle<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) -> Result<(), Refused> {
         out.is_silent = !self.takes_part();
         if self.replica.raft().term().epoch() < self.opening().epoch {
             // First, so that this member proposes nothing more in the epoch before.
+            self.make_room(out);
             self.replica.enter_epoch(now, self.opening().epoch, out)?;
         }
         self.compact(now, out)?;
@@ -189,6 +204,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         } else if self.fetcher.retry_at().is_none_or(|at| at <= now.mono) {
             self.fetch_state(now, out);
         }
+        self.make_room(out);
         self.answer_early_fetches(now, out);
         self.take_checkpoint(now, out);
         self.certified.hash::<S, H>(&self.replica);

@@ -85,7 +85,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(super) fn watch_time<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        out: &mut GroupOutbox<'_, X>,
+        out: &mut GroupOutbox<'_, Self, X>,
     ) {
         let own = self.listener();
         self.words.forget_before(now.mono, own.last.term.epoch());

@@ -52,8 +52,7 @@ pub(super) struct Buffers {
     pub(super) new_entries: Scratch<u8, { by_backend(usize::MAX, 0) }>,
     pub(super) entries: Scratch<log::Entry, { MOST.batch }>,
     pub(super) of_replica: Scratch<replica::Output, { inline(5 * MOST.members + 20) }>,
-    /// Room for the most outputs of one step of the replica, and for the group's own. `max_outputs` would take six times as much stack.
-    pub(super) of_group: Scratch<group::Output, { inline(6 * MOST.members + 28) }>,
+    pub(super) of_group: Scratch<group::Output, { group::UNDRAINED }>,
 }
 
 impl Output {

@@ -4,16 +4,33 @@ use super::{CouncilMember, Host, SignedRequest, StateBytes};
 use crate::bounded::{List, apart};
 use crate::council::{Input, Output};
 use crate::hlc::Stamp;
-use crate::limits::{MOST, REQUESTS, inline};
+use crate::limits::{MOST, REQUESTS, inline, larger};
 use crate::machine::{Collect, Machine, Refused};
 use crate::pbft::Checkpoint;
 use crate::state_machine::StateMachine;
 use crate::time::Now;
 
-/// The outputs of a step. Without an allocator there is room for the most of one step of the protocol, and
-/// for the answers. [`Machine::max_outputs`] would take three times as much stack.
-pub(super) type Outputs =
-    List<Output, { inline(7 * super::SHORT_WINDOW as usize + REQUESTS + MOST.batch + 28) }>;
+const WINDOW: usize = super::SHORT_WINDOW as usize;
+
+/// The most outputs in answer to an input. A tick forwards each request, leaves the view (2), adopts a checkpoint (2) and sends a status.
+/// A status or an echo gets two votes for each position, two checkpoints, a message about the view, and a status. Other inputs get fewer.
+const FOR_INPUT: usize = larger(REQUESTS + 5, 2 * WINDOW + 4);
+
+/// The most outputs of `Pbft::settle` in one step of the council. That has up to three steps of the protocol, and only the first can bring a
+/// message or a receipt.
+///
+/// - Each position has two. A vote is sent only after the receipt of its write, so never in the same step. Positions beyond the window have
+///   no proposal yet, and the view changes before the first vote or not at all.
+/// - Once: the own checkpoint, a divergence, leaving a view (2), entering one at its checkpoint (4), and the message about that view.
+/// - In each of the three steps: a stable checkpoint (2), and the request for a payload.
+const SETTLED: usize = 2 * WINDOW + 9 + 3 * 3;
+
+/// The council's own outputs: the answers of one position, a repeated answer, a snapshot or a request for a payload or a state, and a word.
+const OWN: usize = MOST.batch + 3;
+
+/// The outputs of a step. [`Machine::max_outputs`] would take five times as much of a board's stack. One place stays free, so a full list
+/// shows a mistake in this sum.
+pub(super) type Outputs = List<Output, { inline(FOR_INPUT + SETTLED + OWN + 1) }>;
 
 impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// Steps the machine, then does what has become possible. Returns whether the machine accepted the input.

@@ -8,9 +8,9 @@ use crate::bounded::{List, apart};
 use crate::codec::{Codec, Malformed, decode_all};
 use crate::event::{Event, Ignored};
 use crate::group::wiring::{Place, StateChunk};
-use crate::group::{Checkpoint, Fetch, Group, HeldBack, Input, Output, Segment};
+use crate::group::{Checkpoint, Fetch, Group, HeldBack, Input, Output, Segment, UNDRAINED};
 use crate::id::{Members, NodeId, Slot};
-use crate::machine::{Collect, Machine, Refused};
+use crate::machine::{Outbox, Refused};
 use crate::member::buffers::{Encoding, bytes_of};
 use crate::member::config::slot_among;
 use crate::member::encoded::{Command, Encoded};
@@ -115,10 +115,48 @@ pub(super) fn step_group<S: State, K: Keys>(
 ) -> Result<(), Refused> {
     let mut outputs = cx.buffers.of_group.take();
     let followed = followed_term(group.replica().raft());
-    let result = group.step(cx.now, input, &mut Collect(&mut outputs, |it| cx.event(it)));
-    cx.has_halted |= outputs.is_full();
-    new.keep_if_taken(group.replica().raft(), followed);
-    apart(|| {
+    let mut out = Performer { outputs: &mut outputs, nodes, errands, new, cx };
+    let result = group.step_draining(out.cx.now, input, &mut out, |group, out| out.drain(group));
+    out.new.keep_if_taken(group.replica().raft(), followed);
+    out.drain(group);
+    new.end(cx);
+    cx.buffers.of_group.keep(&mut outputs);
+    result
+}
+
+/// Keeps the outputs of the group until it can lend what they refer to.
+struct Performer<'a, 'b, 'c, K: Keys> {
+    outputs: &'a mut List<Output, UNDRAINED>,
+    nodes: &'a Constitution<K>,
+    errands: &'a mut Errands,
+    new: &'a mut NewEntries<'b>,
+    cx: &'a mut Context<'c>,
+}
+
+impl<K: Keys> Outbox<Output> for Performer<'_, '_, '_, K> {
+    fn is_empty(&self) -> bool {
+        self.outputs.is_empty()
+    }
+
+    fn room(&self) -> usize {
+        usize::MAX
+    }
+
+    fn push(&mut self, output: Output) {
+        let _ = self.outputs.push(output);
+    }
+
+    fn event(&mut self, event: Event) {
+        self.cx.event(event);
+    }
+}
+
+impl<K: Keys> Performer<'_, '_, '_, K> {
+    #[cfg_attr(feature = "alloc", inline(always))]
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    fn drain<S: State>(&mut self, group: &Group<Encoded<S>, HashOf<K>>) {
+        let Self { outputs, nodes, errands, new, cx } = self;
+        cx.has_halted |= outputs.is_full();
         for &output in outputs.iter() {
             match output {
                 Output::Replica(replica::Output::Send { to, header }) => nodes.send(
@@ -146,10 +184,8 @@ pub(super) fn step_group<S: State, K: Keys>(
                 Output::State(checkpoint) => errands.state = Some(checkpoint),
             }
         }
-    });
-    new.end(cx);
-    cx.buffers.of_group.keep(&mut outputs);
-    result
+        outputs.clear();
+    }
 }
 
 impl<S: State, K: Keys> Hybrid<S, K> {
