@@ -335,17 +335,24 @@ const fn council_state(commands: usize) -> usize {
 pub(crate) const RAFT_MESSAGE: usize =
     by_backend(16 << 20, larger(2 * DOCUMENT, 256 + 64 * MEMBERS));
 
-/// The most bytes of a new-view message: for each member, a checkpoint and four values that all have signed.
-const NEW_VIEW: usize = 32 + PROOF + MEMBERS * (320 + PROOF + 5 * MEMBERS * PROOF);
+/// The most bytes of a hybrid member's message, if a new-view message has the view changes of so many members. Each of these has a
+/// checkpoint and four values that all have signed.
+#[expect(clippy::arithmetic_side_effects, reason = "only constants use it")]
+const fn message(changes: usize) -> usize {
+    let new_view = 32 + PROOF + changes * (320 + PROOF + 5 * MEMBERS * PROOF);
+    let other = larger(2 * council_state(BOARD.batch / 2), PAYLOAD + PROOF + 128);
+    by_backend(RAFT_MESSAGE, larger(RAFT_MESSAGE, larger(new_view, other)))
+}
 
 /// The most bytes of any message that travels in several frames. Files and frames name this capacity, so it must never change.
-pub(crate) const MESSAGE: usize = by_backend(
-    RAFT_MESSAGE,
-    larger(
-        larger(RAFT_MESSAGE, NEW_VIEW),
-        larger(2 * council_state(BOARD.batch / 2), PAYLOAD + PROOF + 128),
-    ),
-);
+pub(crate) const MESSAGE: usize = message(MEMBERS);
+
+/// The most bytes that a hybrid member puts together from frames. A correct primary begins its view with the view changes of exactly a
+/// quorum. If a liar's message is longer, no board enters its view.
+pub(crate) const GATHERED: usize = message(crate::quorum::byzantine(MEMBERS));
+
+/// The most bytes of a state in one message of a board.
+pub(crate) const BOARD_CHUNK: usize = MESSAGE / 2;
 
 /// Whether collections are inline.
 pub(crate) const IS_INLINE: bool = !cfg!(feature = "alloc");

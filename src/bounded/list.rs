@@ -15,9 +15,18 @@ type Items<T, const N: usize> = heapless::Vec<T, N>;
 /// assert_eq!([list.push(1), list.push(2), list.push(3)], [Ok(()), Ok(()), Err(3)]);
 /// assert_eq!(*list, [1, 2]);
 /// ```
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(PartialEq, Eq, Hash, Debug)]
 pub struct List<T, const N: usize> {
     items: Items<T, N>,
+}
+
+impl<T: Clone, const N: usize> Clone for List<T, N> {
+    /// A call writes straight into its field of a clone. Inlined, all lists of that clone would pass through a board's stack.
+    #[cfg_attr(feature = "alloc", inline)]
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    fn clone(&self) -> Self {
+        Self { items: self.items.clone() }
+    }
 }
 
 impl<T, const N: usize> List<T, N> {

@@ -52,12 +52,21 @@ pub trait Sign<P: Clone>: Name {
     where
         P: 'a,
     {
-        let (mut changes, mut proofs) = (List::new(), List::new());
-        for it in chosen {
-            changes.push((it.change.from, it.change.what.clone())).ok()?;
-            proofs.push((it.change.signature.clone(), it.proofs.clone())).ok()?;
-        }
-        let signature = self.sign(&Statement::NewView { view, changes: &self.names_of(&changes) });
-        Some(Checked(SignedNewView { from: self.slot(), view, changes, proofs, signature }))
+        let mut all = List::<_, { MOST.members }>::new();
+        chosen.into_iter().try_for_each(|it| all.push(it).ok())?;
+        let name_of = |it: &Signed<ViewChange, P>| {
+            (it.from, self.name(&Statement::ViewChange(&it.what), it.from))
+        };
+        let names = List::<_, { MOST.members }>::first_of(all.iter().map(|it| name_of(&it.change)));
+        // The lists are filled in their place, so the stack of a board holds the message once.
+        let mut signed = SignedNewView {
+            from: self.slot(),
+            view,
+            changes: List::new(),
+            proofs: List::new(),
+            signature: self.sign(&Statement::NewView { view, changes: &names }),
+        };
+        all.iter().for_each(|it| signed.add(it));
+        Some(Checked(signed))
     }
 }

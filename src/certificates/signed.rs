@@ -4,8 +4,8 @@
 //! named once, as a set in the message itself. The certificate has one signature for each of them, in the
 //! order of the set.
 
-use crate::bounded::List;
-use crate::codec::{Codec, Malformed, NoRoom, Sink};
+use crate::bounded::{List, apart};
+use crate::codec::{Codec, Malformed, NoRoom, Sink, decode_length};
 use crate::id::{Digest, Members, Slot, View};
 use crate::impl_codec;
 use crate::limits::{MOST, SLOTS};
@@ -128,6 +128,14 @@ impl<P: Clone> SignedNewView<P> {
         Signed { from: *from, what, signature: signature.clone() }
     }
 
+    /// Adds the view-change message of another member.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    pub(super) fn add(&mut self, it: &SignedViewChange<P>) {
+        // There is room for each member.
+        let _ = self.changes.push((it.change.from, it.change.what.clone()));
+        let _ = self.proofs.push((it.change.signature.clone(), it.proofs.clone()));
+    }
+
     /// The content, as the machine receives it.
     #[must_use]
     pub fn said(&self) -> NewView<'_> {
@@ -171,7 +179,12 @@ impl<P: Codec> Codec for SignedNewView<P> {
         let mut changes = List::new();
         changes.decode_in_place(bytes)?;
         let mut proofs = List::new();
-        proofs.decode_in_place(bytes)?;
+        for _ in 0..decode_length(bytes)? {
+            apart(|| proofs.push((P::decode(bytes)?, Proofs::default())).map_err(|_| Malformed))?;
+            let (_, Proofs { stable, claims }) = proofs.last_mut().ok_or(Malformed)?;
+            stable.signatures.decode_in_place(bytes)?;
+            claims.decode_in_place(bytes)?;
+        }
         let signature = P::decode(bytes)?;
         Ok(Self { from, view, changes, proofs, signature })
     }

@@ -40,8 +40,7 @@ use super::share::{Change, Share, put, weigh};
 use super::signed::{
     Begun, Certificate, Proofs, Signed, SignedNewView, SignedPrepared, SignedStable,
 };
-use crate::bounded::Map;
-use crate::bounded::Shared;
+use crate::bounded::{Map, Shared, apart};
 use crate::id::{Index, Members, Slot, View};
 use crate::limits::{MOST, SLOTS};
 use crate::pbft::{Config, Evidence, Message, Phase, Prepared, Stable, ViewChange, Vote};
@@ -372,28 +371,29 @@ impl<P: Clone> Vault<P> {
     pub fn accusation(&self, evidence: &Evidence) -> Option<Accusation<P>> {
         let share = self.shares.get(&evidence.by())?;
         let said = |what: Message| share.said(evidence.by(), what);
-        let accusation = match *evidence {
+        let messages = |first, second| Some(Accusation::Messages(said(first)?, said(second)?));
+        let mut accusation = match *evidence {
             Evidence::Votes { first, second, .. } => {
-                Accusation::Messages(said(Message::Vote(first))?, said(Message::Vote(second))?)
+                apart(|| messages(Message::Vote(first), Message::Vote(second)))
             }
             Evidence::Checkpoints { first, second, .. } => {
-                let [first, second] = [first, second].map(Message::Checkpoint);
-                Accusation::Messages(said(first)?, said(second)?)
+                apart(|| messages(Message::Checkpoint(first), Message::Checkpoint(second)))
             }
-            Evidence::ViewChanges { view, .. } => {
-                let first = share.change.as_ref().map(|it| it.change.clone());
-                let second = share.odd_change.clone();
-                let (first, second) = first.zip(second).filter(|(it, _)| it.what.view == view)?;
-                Accusation::ViewChanges(first, second)
-            }
-            Evidence::NewViews { by, view } => {
-                let first = self.new_view.as_ref().map(|it| it.alone());
-                let (first, second) = first.zip(self.odd_new_view.clone())?;
-                let is_it = (first.from, first.what.view) == (by, view);
-                is_it.then_some(Accusation::NewViews(first, second))?
-            }
+            Evidence::ViewChanges { view, .. } => apart(|| {
+                let first = share.change.as_ref().filter(|it| it.change.what.view == view)?;
+                let second = share.odd_change.as_ref()?;
+                Some(Accusation::ViewChanges(first.change.clone(), second.clone()))
+            }),
+            Evidence::NewViews { by, view } => apart(|| {
+                let first = self.new_view.as_ref().filter(|it| (it.from, it.view) == (by, view))?;
+                let second = self.odd_new_view.as_ref()?;
+                Some(Accusation::NewViews(first.alone(), second.clone()))
+            }),
         };
-        if accusation.is_sound() { Some(accusation) } else { None }
+        if !accusation.as_ref().is_some_and(Accusation::is_sound) {
+            accusation = None;
+        }
+        accusation
     }
 
     /// How many signatures are stored.

@@ -20,6 +20,7 @@ impl<S: StateMachine> Council<S> {
 
     /// Executes committed positions in order, one in each step. So the host can take a snapshot,
     /// and answer reads, from the state after exactly that position.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn execute<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
         self.has_more = false;
         self.backlog.continue_from(self.base());

@@ -1,12 +1,36 @@
 //! The payloads of the positions in the window.
 
+use super::Council;
 use super::request::{Batch, Request};
 use crate::bounded::{Map, apart};
-use crate::id::Digest;
-use crate::limits::SLOTS;
+use crate::id::{Digest, Index};
+use crate::limits::{IS_INLINE, SLOTS, by_backend};
+use crate::state_machine::StateMachine;
 
-/// The most payloads stored: one window each for two views.
-const MOST: usize = SLOTS.saturating_mul(2);
+/// The most payloads stored: one window each for two views. A board has room for one window, and asks its host again for any other.
+const MOST: usize = by_backend(2 * SLOTS, SLOTS);
+
+impl<S: StateMachine> Council<S> {
+    /// Stores a payload. Returns whether it is stored now.
+    pub(super) fn keep_payload(
+        &mut self,
+        digest: Digest,
+        requests: &[Request<S::Command>],
+    ) -> bool {
+        let held = &self.payloads.payloads;
+        if IS_INLINE && held.is_full() && held.get(&digest).is_none() {
+            // The next payload to execute stays, because the host is asked for it only once.
+            let needed_at = |digest: &Digest| {
+                let mut later = self.committed.iter_from(&self.executed.next());
+                later.find(|it| it.1.digest == *digest).map_or(Index::new(u64::MAX), |it| *it.0)
+            };
+            if let Some(last) = held.iter().map(|it| *it.0).max_by_key(needed_at) {
+                self.payloads.forget(last);
+            }
+        }
+        self.payloads.keep(digest, requests)
+    }
+}
 
 /// Payloads by digest.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -29,8 +53,7 @@ impl<C: Clone> Payloads<C> {
         self.payloads.len()
     }
 
-    /// Stores a payload. Returns whether it is stored now.
-    pub(super) fn keep(&mut self, digest: Digest, requests: &[Request<C>]) -> bool {
+    fn keep(&mut self, digest: Digest, requests: &[Request<C>]) -> bool {
         if self.payloads.get(&digest).is_some() {
             return true;
         }

@@ -70,6 +70,7 @@ impl<S: StateMachine> Council<S> {
 
     /// Stores a client's request until it is executed. If it was executed before, repeats the
     /// answer.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn request<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
@@ -124,7 +125,7 @@ impl<S: StateMachine> Council<S> {
         if self.reach(now.mono).is_some_and(|it| !it.allows(self.pbft.proposed().next(), stamp)) {
             return Err(Refused::Clock(hlc::Error::Exhausted));
         }
-        if !self.payloads.keep(digest, requests) {
+        if !self.keep_payload(digest, requests) {
             return Err(Refused::Full(Limit::Slots));
         }
         self.clock.raise(stamp.plus(count.saturating_sub(1)));

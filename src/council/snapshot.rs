@@ -47,6 +47,7 @@ impl<S: StateMachine> Council<S> {
         self.fetching = self.fetching.map(|_| self.pbft.stable());
     }
 
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn restore<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,

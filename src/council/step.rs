@@ -137,7 +137,7 @@ impl<S: StateMachine> Council<S> {
         let digest = vote.value.digest;
         let is_proposal = self.is_proposal(message.from(), &vote);
         let is_here = match payload.filter(|_| is_proposal) {
-            Some(requests) => self.payloads.keep(digest, requests),
+            Some(requests) => self.keep_payload(digest, requests),
             None => self.payloads.get(digest).is_some(),
         };
         let taken = self.step_pbft(now, pbft::Input::Message { message, is_here }, out);
@@ -161,7 +161,7 @@ impl<S: StateMachine> Council<S> {
         out: &mut X,
     ) -> Result<(), Refused> {
         let is_next = self.next().is_some_and(|(_, value)| value.digest == digest);
-        if (is_next || self.pbft.works_on(digest)) && self.payloads.keep(digest, requests) {
+        if (is_next || self.pbft.works_on(digest)) && self.keep_payload(digest, requests) {
             return self.step_pbft(now, pbft::Input::Available(digest), out);
         }
         Ok(())

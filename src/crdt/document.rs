@@ -4,7 +4,7 @@ use super::dot::Key;
 use super::history::History;
 use super::stage::Stage;
 use super::{Actor, Dot, Progress, Restraint, Value, VersionVector};
-use crate::bounded::{List, Tree};
+use crate::bounded::{List, Tree, apart};
 use crate::codec::{Codec, Count, NoRoom, Sink};
 use crate::hlc::Stamp;
 use crate::limits::{DOCUMENT, HELD, LARGEST_DOCUMENT};
@@ -15,7 +15,7 @@ use crate::state_machine::Position;
 /// Values that merge, each at a place of type `K`. Registers hold data of type `T`.
 ///
 /// The default has [rules](crate::rules) 1, so that old logs replay as they did. Begin a new one [`with_rules`](Self::with_rules).
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(PartialEq, Eq, Hash, Debug)]
 pub struct Document<K, T> {
     /// The values, by place and then by dot.
     pub(super) values: Tree<(K, Dot), Value<T>, HELD>,
@@ -45,6 +45,22 @@ pub struct Document<K, T> {
     pub(super) restraint: Restraint,
 }
 
+impl<K: Clone, T: Clone> Clone for Document<K, T> {
+    /// The optimiser writes each field straight to its place only if this function has no branch. A derived one takes 10 KB of a board's stack.
+    fn clone(&self) -> Self {
+        Self {
+            values: self.values.clone(),
+            places: self.places.clone(),
+            history: apart(|| self.history.clone()),
+            seen: self.seen.clone(),
+            received: apart(|| self.received.clone()),
+            stage: apart(|| self.stage.clone()),
+            resets: self.resets.clone(),
+            ..*self
+        }
+    }
+}
+
 impl<K: Ord, T> Document<K, T> {
     /// How many values another replica has not seen.
     pub(crate) fn unseen_by(&self, other: &VersionVector) -> usize {
@@ -54,6 +70,7 @@ impl<K: Ord, T> Document<K, T> {
     /// An empty document. A new one begins with [`RulesNumber::NEWEST`]. In a log it is always replayed with the number that it began
     /// with.
     #[must_use]
+    #[cfg_attr(not(feature = "alloc"), inline(always))]
     pub const fn with_rules(rules: RulesNumber) -> Self {
         Self {
             values: Tree::new(),
@@ -278,6 +295,7 @@ impl<K: Codec + Ord + Clone, T: Codec> Document<K, T> {
 }
 
 impl<K: Ord, T> Default for Document<K, T> {
+    #[cfg_attr(not(feature = "alloc"), inline(always))]
     fn default() -> Self {
         Self::with_rules(RulesNumber::FIRST)
     }

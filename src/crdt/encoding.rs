@@ -35,46 +35,78 @@ impl<K: Codec + Ord + Clone, T: Codec + Clone> Codec for Document<K, T> {
 
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         let mut document = Self::default();
-        document.is_new = is_new_form(bytes);
-        document.seen = VersionVector::decode(bytes)?;
-        let (mut last, most) = (None, if document.is_new { HELD } else { VALUES });
+        document.fill_from(bytes)?;
+        Ok(document)
+    }
+}
+
+impl<K: Codec + Ord + Clone, T: Codec + Clone> Document<K, T> {
+    /// Replaces this document by an encoded one. [`Codec::decode`] puts a second document on the stack, for which a board may have no room.
+    ///
+    /// ```
+    /// # use quorate::{codec::Codec, crdt::Document, rules::RulesNumber};
+    /// let sent = Document::<u8, u8>::with_rules(RulesNumber::NEWEST);
+    /// let mut bytes = Vec::new();
+    /// sent.encode(&mut bytes)?;
+    /// let mut received = Document::default();
+    /// received.decode_in_place(&mut &bytes[..])?;
+    /// assert_eq!(received, sent);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// As [`Codec::decode`]. The document is empty then.
+    pub fn decode_in_place(&mut self, bytes: &mut &[u8]) -> Result<(), Malformed> {
+        self.reset();
+        self.fill_from(bytes).inspect_err(|_| self.reset())
+    }
+
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    fn reset(&mut self) {
+        *self = Self::default();
+    }
+
+    /// Reads an encoding into an empty document.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    fn fill_from(&mut self, bytes: &mut &[u8]) -> Result<(), Malformed> {
+        self.is_new = is_new_form(bytes);
+        self.seen = VersionVector::decode(bytes)?;
+        let (mut last, most) = (None, if self.is_new { HELD } else { VALUES });
         for _ in 0..u32::decode(bytes)? {
             let key = (K::decode(bytes)?, Dot::decode(bytes)?);
             let is_sound = last.as_ref() < Some(&key)
                 && key.1.stamp > Stamp::ZERO
-                && document.seen.has(key.1)
-                && document.places.get(&key.1.key()).is_none()
-                && document.values.len() < most;
+                && self.seen.has(key.1)
+                && self.places.get(&key.1.key()).is_none()
+                && self.values.len() < most;
             if !is_sound {
                 return Err(Malformed);
             }
-            document.put(key.1, key.0.clone(), Value::decode(bytes)?);
+            self.put(key.1, key.0.clone(), Value::decode(bytes)?);
             last = Some(key);
         }
-        document.received = Codec::decode(bytes)?;
-        let stamps = document.seen.iter().map(|it| it.1).filter(|it| *it <= Dot::LATEST);
-        let highest = stamps.fold(document.newest, Stamp::max);
-        let is_sound = if document.is_new {
+        self.received = Codec::decode(bytes)?;
+        let stamps = self.seen.iter().map(|it| it.1).filter(|it| *it <= Dot::LATEST);
+        let highest = stamps.fold(self.newest, Stamp::max);
+        let is_sound = if self.is_new {
             let (newest, begun, limit): (Stamp, Stamp, u32) = Codec::decode(bytes)?;
-            document.begun = begun;
-            (document.newest, document.history) = (newest, Codec::decode(bytes)?);
+            self.begun = begun;
+            (self.newest, self.history) = (newest, Codec::decode(bytes)?);
             let has_stage = bool::decode(bytes)?;
             if has_stage {
-                apart(|| Stage::decode_into(&mut document.stage, bytes))?;
+                apart(|| Stage::decode_into(&mut self.stage, bytes))?;
             }
             (highest..=Dot::LATEST).contains(&newest)
-                && document.set_limit(limit as usize)
-                && document
-                    .history
-                    .is_sound(&document.seen, |it| document.places.get(&it.key()).is_none())
-                && document.seen.includes(&document.history.forgotten)
-                && document.seen.retired().all(|it| document.history.forgotten.has_retired(it))
+                && self.set_limit(limit as usize)
+                && self.history.is_sound(&self.seen, |it| self.places.get(&it.key()).is_none())
+                && self.seen.includes(&self.history.forgotten)
+                && self.seen.retired().all(|it| self.history.forgotten.has_retired(it))
         } else {
-            document.newest = highest;
-            document.history.forget(&document.seen);
-            document.seen.retired().next().is_none()
+            self.newest = highest;
+            self.history.forget(&self.seen);
+            self.seen.retired().next().is_none()
         };
-        if is_sound { Ok(document) } else { Err(Malformed) }
+        if is_sound { Ok(()) } else { Err(Malformed) }
     }
 }
 

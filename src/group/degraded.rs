@@ -68,7 +68,7 @@ use crate::crdt::{Actor, Document, Restraint};
 use crate::event::{Event, Ignored};
 use crate::hlc::Stamp;
 use crate::id::{ClientId, Index, Slot};
-use crate::limits::{DOCUMENT, MOST, PART};
+use crate::limits::{DOCUMENT, MOST, PART, by_backend};
 use crate::machine::{Machine, Outbox, Refused, check_outbox};
 use crate::reconcile::{Exchange, Message};
 use crate::time::{Instant, Now, Span};
@@ -92,8 +92,8 @@ struct Answer<R> {
 }
 
 /// The parts that other members have asked for, each with the record that must be durable first. They are encoded, so that
-/// the machine is `Send` whenever its state is.
-type Held = Map<Slot, (u64, List<u8, DOCUMENT>), { MOST.members }>;
+/// the machine is `Send` whenever its state is. A board holds one, and the other members ask again.
+type Held = Map<Slot, (u64, List<u8, DOCUMENT>), { by_backend(MOST.members, 1) }>;
 
 /// The part of a member that works without a quorum.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]

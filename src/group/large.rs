@@ -32,9 +32,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     /// Leaves the checkpoint that is due to the host, if that pays. Returns whether it has.
     pub(super) fn leaves_checkpoint_to_host(&mut self, now: Now) -> bool {
         let host = &mut self.snapshots.host;
-        if *host == Host::HasFailed
-            || !self.replica.may_leave_checkpoint_to_host(self.founded.len())
-        {
+        if *host == Host::HasFailed || !self.replica.may_leave_checkpoint_to_host() {
             return false;
         }
         // A later checkpoint gives the host no more time. So clones do not pile up at a slow one.

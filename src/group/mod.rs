@@ -135,9 +135,7 @@ pub use point::{HashFunction, Point};
 pub use reading::CertifiedState;
 pub use seats::{Seat, Seats};
 
-use crate::bounded::List;
 use crate::id::{ClientId, EntryId, Index, Members, Slot};
-use crate::limits::MOST;
 use crate::replica::{Outcome, Replica};
 use crate::state_machine::StateMachine;
 use crate::steady::{Reading, Words};
@@ -222,8 +220,6 @@ impl core::error::Error for ConfigError {}
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Group<S: StateMachine, H> {
     replica: Replica<S>,
-    /// The state before the first entry.
-    founded: List<u8, { MOST.snapshot }>,
     decided: Decided<S::Command>,
     certified: CertifiedLog,
     fetcher: Fetcher,
@@ -281,7 +277,6 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         self.fetcher = Fetcher::new(raft.config().me);
         self.serving = serving::Serving::NONE;
         self.replica.reseat(raft);
-        self.founded.clear();
         self.found()
     }
 
@@ -297,7 +292,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
 
     /// Completes a member that was made [`around`](Self::around) its replica.
     pub(crate) fn found(&mut self) -> Result<(), ConfigError> {
-        let Self { replica, founded, .. } = self;
+        let replica = &mut self.replica;
         let config = replica.raft().config();
         if config.voters.len() < 4 {
             return Err(ConfigError::TooFewMembers);
@@ -310,7 +305,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         }
 
         if replica.raft().log().start() == EntryId::ZERO {
-            replica.state().snapshot(founded).map_err(|_| ConfigError::StateTooLarge)?;
+            replica.keep_founding_state().map_err(|_| ConfigError::StateTooLarge)?;
         }
         replica.expect_liars();
         Ok(())
@@ -320,7 +315,6 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(crate) fn around(replica: Replica<S>, members: Members, me: Slot) -> Self {
         Self {
             replica,
-            founded: List::new(),
             decided: Decided::first(members),
             certified: CertifiedLog::UNKNOWN,
             fetcher: Fetcher::new(me),

@@ -26,7 +26,7 @@ impl<S: StateMachine<Command: Command>> CertifiedState<S> {
         if !group.certified.ends_at(&end) {
             return None;
         }
-        self.0.advance(&group.replica, &group.founded, end.entry)
+        self.0.advance(&group.replica, end.entry)
     }
 }
 

@@ -9,14 +9,14 @@ use crate::bounded::{List, Map};
 use crate::codec::{Codec, Count, Digester, Malformed, NoRoom, Sink, digest};
 use crate::event::{Event, Ignored};
 use crate::id::NodeId;
-use crate::limits::{IS_INLINE, MESSAGE, MOST, by_backend, larger};
+use crate::limits::{GATHERED, IS_INLINE, MESSAGE, MOST, by_backend, larger};
 use crate::rng::Rng;
 
 /// How many incomplete messages are kept of one node, and of all.
 const OF_ONE_NODE: usize = by_backend(8, 1);
 const INCOMPLETE: usize = by_backend(OF_ONE_NODE * MOST.members, larger(MOST.members - 1, 1));
 /// The most fragments of a message. All but the last have more than 256 bytes.
-const FRAGMENTS: usize = MESSAGE.div_ceil(256);
+const FRAGMENTS: usize = GATHERED.div_ceil(256);
 
 /// A part of an encoding.
 #[derive(Clone, Copy)]
@@ -194,7 +194,7 @@ struct Incomplete<const N: usize> {
 
 /// The messages that lack a fragment. The one that has grown last is the last.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-pub(super) struct Fragments<const N: usize = MESSAGE>(List<Incomplete<N>, INCOMPLETE>);
+pub(super) struct Fragments<const N: usize = GATHERED>(List<Incomplete<N>, INCOMPLETE>);
 
 impl<const N: usize> Fragments<N> {
     #[inline(always)]

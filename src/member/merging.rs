@@ -150,11 +150,10 @@ impl<M: Mode<State: Mergeable>> Merging<M> {
         else {
             return Ok(());
         };
-        let Ok(document) = &mut DocumentOf::<M::State>::decode(&mut bytes) else {
-            return Err(RecoverError::Unreadable);
-        };
+        let document = &mut DocumentOf::<M::State>::default();
+        document.decode_in_place(&mut bytes).map_err(|_| RecoverError::Unreadable)?;
         for change in records.after(Kind::Document).of(Kind::Change) {
-            document.join(&decode_all(change)?).map_err(|_| Malformed)?;
+            apart(|| document.join(&decode_all(change)?).map_err(|_| Malformed))?;
         }
         degraded.restore(&self.inner.replica().state().inner, document);
         Ok(())

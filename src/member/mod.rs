@@ -210,12 +210,13 @@ impl<M: Mode> Member<M> {
         if start.backup.is_some() {
             return Self::recover(now, start, files).map(|it| place.write(it));
         }
-        let opened = Self::open((start.config, start.node, start.random), &start.state, files);
+        let Start { config, node, state, random, keys, .. } = start;
+        let opened = Self::open((config, node, random), &state, files);
         let seed = match &opened {
-            Ok((own, found)) => Self::prepare(now, own, start.keys, found.records),
+            Ok((own, found)) => Self::prepare(now, own, keys, found.records),
             Err(error) => Err(*error),
         };
-        let (member, records) = Self::put(place, now, opened, seed, start.state)?;
+        let (member, records) = Self::put(place, now, opened, seed, state)?;
         crate::bounded::apart(|| member.read(now, records))?;
         Ok(member)
     }

@@ -136,8 +136,8 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Drops all entries after `last`, and goes back to the state of the snapshot at the log start, or to
-    /// `founded`, the state before the first entry. What is committed is applied again once it is certified.
-    pub(crate) fn roll_back(&mut self, last: Index, founded: &[u8]) -> Result<(), Malformed> {
+    /// the state before the first entry. What is committed is applied again once it is certified.
+    pub(crate) fn roll_back(&mut self, last: Index) -> Result<(), Malformed> {
         self.raft.roll_back(last);
         self.match_log();
         self.from_raft = FromRaft::default();
@@ -145,10 +145,11 @@ impl<S: StateMachine> Replica<S> {
         (self.last_own_entry, self.due_at) = (Index::ZERO, None);
         (self.due_retry_at, self.no_transfer_until) = (Instant::ORIGIN, Instant::ORIGIN);
         self.size.forget();
-        if self.stored_snapshot.is_some() {
+        let held = self.stored_snapshot.as_ref().ok_or(Malformed)?;
+        if !held.is_founding_state() {
             return self.restore();
         }
-        self.state.restore(founded)?;
+        self.state.restore(held.bytes())?;
         self.sessions.replace(Sessions::new());
         self.roster = Roster::new();
         self.applied = Position { entry: EntryId::ZERO, stamp: Stamp::ZERO };
@@ -189,7 +190,8 @@ impl<S: StateMachine> Replica<S> {
 
     /// The bytes of the snapshot at the log start, for members that lack it.
     pub(crate) fn stored_bytes(&self) -> Option<(Snapshot, &[u8])> {
-        self.stored_snapshot.as_ref().map(|held| (held.snapshot(), held.bytes()))
+        let held = self.stored_snapshot.as_ref().filter(|it| !it.is_founding_state())?;
+        Some((held.snapshot(), held.bytes()))
     }
 
     /// The last entry up to `last` that fits one message of at most `bytes` with those from `first` on. The first always fits.

@@ -25,11 +25,11 @@ impl<S: StateMachine> Duplicate<S> {
     }
 
     /// The state after `last`. The log up to there must never change. `founded` is the state before the first entry.
-    pub(crate) fn advance(&mut self, of: &Replica<S>, founded: &[u8], last: EntryId) -> Option<&S> {
+    pub(crate) fn advance(&mut self, of: &Replica<S>, last: EntryId) -> Option<&S> {
         let (log, most) = (of.raft.log(), of.raft.config().limits.sessions);
         let mut applied = match self.applied.take() {
             Some(it) if it.index <= last.index && log.contains(it) => it,
-            _ => self.begin(of, founded).ok()?,
+            _ => self.begin(of).ok()?,
         };
         for entry in of.entries(applied.index.next(), last.index) {
             let index = applied.index.next();
@@ -42,10 +42,10 @@ impl<S: StateMachine> Duplicate<S> {
     }
 
     /// Takes the state at the log start.
-    fn begin(&mut self, of: &Replica<S>, founded: &[u8]) -> Result<EntryId, Malformed> {
+    fn begin(&mut self, of: &Replica<S>) -> Result<EntryId, Malformed> {
         let Some((_, bytes)) = of.stored_bytes() else {
             self.sessions = Sessions::new();
-            return self.state.restore(founded).map(|()| EntryId::ZERO);
+            return self.state.restore(of.founding_state()).map(|()| EntryId::ZERO);
         };
         let (at, sessions, _, state) = decode(bytes, of.raft.config().limits.sessions)?;
         self.sessions = sessions;

@@ -183,9 +183,9 @@ impl<S: StateMachine> Replica<S> {
         self.is_small(self.window.bytes().saturating_add(last))
     }
 
-    /// Whether the host would encode a checkpoint now. `founded` is the size of the first state.
-    pub(crate) fn may_leave_checkpoint_to_host(&self, founded: usize) -> bool {
-        self.encoder != Encoder::Step && !self.expects_small_snapshot(founded)
+    /// Whether the host would encode a checkpoint now.
+    pub(crate) fn may_leave_checkpoint_to_host(&self) -> bool {
+        self.encoder != Encoder::Step && !self.expects_small_snapshot(self.founding_state().len())
     }
 
     /// Asks the host for the next snapshot, if that is not small. Returns whether the host encodes it.

@@ -91,6 +91,11 @@ impl SnapshotBytes {
         &self.bytes
     }
 
+    /// Whether these are only the bytes of a state machine, [before the first entry](Replica::keep_founding_state).
+    pub(super) fn is_founding_state(&self) -> bool {
+        self.snapshot.boundary == EntryId::ZERO
+    }
+
     /// The snapshot with its configuration, for Raft.
     pub(super) fn base(&self) -> Result<Base, Malformed> {
         let configuration = configuration_of(&self.bytes, self.snapshot.boundary)?;
@@ -140,7 +145,30 @@ impl<S: StateMachine> Replica<S> {
     /// The snapshot at the log start, without a copy.
     #[cfg(feature = "alloc")]
     pub(crate) fn share_stored(&self) -> Option<StoredSnapshot> {
-        self.stored_snapshot.clone()
+        self.stored_snapshot.clone().filter(|it| !it.is_founding_state())
+    }
+
+    /// Keeps the present state as the one before the first entry, until a snapshot takes its place. A member that a liar has misled goes back to it.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    pub(crate) fn keep_founding_state(&mut self) -> Result<(), NoRoom> {
+        let mut held =
+            SnapshotBytes::empty(Snapshot { boundary: EntryId::ZERO, size: 0, digest: 0 });
+        self.state.snapshot(&mut held.bytes)?;
+        if held.bytes.len() > limits::MOST.snapshot {
+            return Err(NoRoom);
+        }
+        #[cfg(feature = "alloc")]
+        let held = StoredSnapshot::new(held);
+        self.stored_snapshot = Some(held);
+        Ok(())
+    }
+
+    /// That state, or no bytes.
+    pub(super) fn founding_state(&self) -> &[u8] {
+        self.stored_snapshot
+            .as_ref()
+            .filter(|it| it.is_founding_state())
+            .map_or(&[], |it| it.bytes())
     }
 
     /// Makes the pending snapshot the one at the log start.

@@ -6,7 +6,7 @@
 use super::Gaps;
 use crate::bounded::{List, Map};
 use crate::id::{Index, Members, Slot};
-use crate::limits::{MOST, by_backend};
+use crate::limits::MOST;
 use crate::pace::Retry;
 use crate::time::{Instant, Span};
 
@@ -81,12 +81,12 @@ enum Asked {
     },
 }
 
-/// The copies of the state that a member lacks. Each has at most `N` bytes.
+/// The copies of the state that a member lacks. Each has at most `N` bytes, and so many `SOURCES` can have one that is not whole.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-pub struct Copies<const N: usize> {
+pub struct Copies<const N: usize, const SOURCES: usize = { MOST.members }> {
     of: Option<Index>,
     sources: Members,
-    by_source: Map<Slot, Copy<N>, { by_backend(MOST.members, MOST.members - 1) }>,
+    by_source: Map<Slot, Copy<N>, SOURCES>,
     /// The sources whose copy was whole, and did not do. They are asked again when no other one sends anything.
     spent: Members,
     asked: Asked,
@@ -99,7 +99,7 @@ fn rate_of(bytes: usize, time: Span) -> u64 {
     Span::secs(bytes as u64).divided(time.as_micros()).as_micros()
 }
 
-impl<const N: usize> Copies<N> {
+impl<const N: usize, const SOURCES: usize> Copies<N, SOURCES> {
     /// Takes chunks of the state at this index only, or of none.
     pub fn want(&mut self, state: Option<Index>) {
         if self.of != state {
@@ -179,6 +179,11 @@ impl<const N: usize> Copies<N> {
         if self.of != Some(of) || !fits || self.spent.contains(from) {
             return None;
         }
+        if bytes.len() == length {
+            self.finish(from);
+            self.by_source.remove(&from);
+            return List::copy_of(bytes).map(Next::Whole);
+        }
         let new = Copy {
             bytes: List::new(),
             gaps: Gaps::NONE,
@@ -195,8 +200,7 @@ impl<const N: usize> Copies<N> {
             if received > before { 0 } else { copy.early.saturating_add((offset > before).into()) };
         let has_news = received > before || (offset > before && copy.early == OVERTAKING);
         if received == length {
-            self.spent = self.spent.with(from);
-            self.asked = Asked::Nobody;
+            self.finish(from);
             return self.by_source.remove(&from).map(|it| Next::Whole(it.bytes));
         }
         let race = length.checked_div(RACE.saturating_mul(self.sources.len())).unwrap_or(0);
@@ -211,6 +215,11 @@ impl<const N: usize> Copies<N> {
             Asked::One { source, .. } => source == from,
         };
         (is_asked && has_news).then_some(Next::Ask(received))
+    }
+
+    const fn finish(&mut self, source: Slot) {
+        self.spent = self.spent.with(source);
+        self.asked = Asked::Nobody;
     }
 
     fn end_race(&mut self, now: Instant, since: Instant) {

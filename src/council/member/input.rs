@@ -101,18 +101,15 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         new_view: &Shared<Checked<SignedNewView<P>>>,
         host: &mut impl Host<S, P, Q>,
     ) {
-        if let Some(it) = self.keep_new_view(Shared::clone(new_view)) {
-            self.feed_new_view(now, &it, host);
+        if self.keep_new_view(Shared::clone(new_view)) {
+            self.feed_new_view(now, &new_view.alone(), host);
         }
     }
 
-    /// Stores a new-view message. Unless the vault refuses it, returns what the machine must get.
-    pub(crate) fn keep_new_view(
-        &mut self,
-        it: Shared<Checked<SignedNewView<P>>>,
-    ) -> Option<Signed<Begun, P>> {
-        let begun = it.alone();
-        (self.vault.keep_new_view(it) != Kept::Refused).then_some(begun)
+    /// Stores a new-view message. Returns whether the machine must get it.
+    #[inline(always)]
+    pub(crate) fn keep_new_view(&mut self, it: Shared<Checked<SignedNewView<P>>>) -> bool {
+        self.vault.keep_new_view(it) != Kept::Refused
     }
 
     pub(crate) fn feed_new_view(

@@ -64,8 +64,8 @@ const PATIENCE: u64 = 4;
 /// The window of a council that governs a Raft log. Without an allocator, a member has room for no larger one.
 pub const SHORT_WINDOW: u32 = 4;
 const PAYLOADS: usize = inline((MOST.members + 2) * SHORT_WINDOW as usize + 1);
-/// Without an allocator a state travels as one message, so none is kept for a member that fetches it.
-const STATES: usize = inline(SHORT_WINDOW as usize + 2);
+/// The stable state and those of the window. Without an allocator a state travels as one message, so an older one needs no place of its own.
+const STATES: usize = inline(SHORT_WINDOW as usize + 1);
 /// A client has one request, and a council has at most as many clients as sessions.
 const SIGNED: usize =
     if IS_INLINE && MOST.sessions < 2 * REQUESTS { MOST.sessions } else { 2 * REQUESTS };

@@ -33,11 +33,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
             }
             Output::Want { value, .. } => drop(self.wanted.push(value.digest)),
             Output::Accuse(evidence) => {
-                apart(|| {
-                    if let Some(accusation) = self.vault.accusation(&evidence) {
-                        host.accuse(accusation);
-                    }
-                });
+                apart(|| self.vault.accusation(&evidence).map(|it| host.accuse(it)));
             }
             Output::Left { next } => {
                 self.sign_view_change(host.signer());

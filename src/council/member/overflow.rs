@@ -8,8 +8,9 @@ use crate::bounded::Tree;
 use crate::id::{ClientId, Slot};
 use crate::limits::{IS_INLINE, MOST, REQUESTS};
 
-/// None are needed if the machine has room for all clients.
-const PLACES: usize = if IS_INLINE && MOST.sessions <= REQUESTS { 0 } else { MOST.sessions };
+/// No request overflows if the machine has room for all clients.
+pub(super) const IS_NEEDED: bool = !IS_INLINE || MOST.sessions > REQUESTS;
+const PLACES: usize = if IS_NEEDED { MOST.sessions } else { 0 };
 
 /// Requests that a member has sent come first: they are its own, or its timer for them has expired once.
 type Place = (bool, u64);

@@ -26,6 +26,7 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
         self.go_on(now, host);
     }
 
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn take_request(
         &mut self,
         now: Now,

@@ -104,7 +104,8 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
 
     /// Holds a state, if necessary in the place of the oldest one.
     pub(super) fn hold_state(&mut self, checkpoint: Checkpoint, bytes: StateBytes) {
-        if let Some((&oldest, _)) = self.states.first().filter(|_| self.states.is_full()) {
+        let needs_place = self.states.is_full() && self.states.get(&checkpoint.index).is_none();
+        if let Some((&oldest, _)) = self.states.first().filter(|_| needs_place) {
             self.states.remove(&oldest);
         }
         let _ = self.states.insert(checkpoint.index, (checkpoint, bytes));

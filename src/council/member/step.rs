@@ -1,6 +1,6 @@
 //! Steps the machine, and passes on its outputs and events.
 
-use super::{CouncilMember, Host, SignedRequest, StateBytes};
+use super::{CouncilMember, Host, SignedRequest, StateBytes, overflow};
 use crate::bounded::{List, apart};
 use crate::council::{Input, Output};
 use crate::hlc::Stamp;
@@ -50,7 +50,9 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     /// have taken long.
     pub fn go_on(&mut self, now: Now, host: &mut impl Host<S, P, Q>) {
         self.fetch_claimed(now, host);
-        self.take_overflow(now, host);
+        if overflow::IS_NEEDED {
+            self.take_overflow(now, host);
+        }
         loop {
             if let Some(digest) = self.wanted.pop() {
                 self.load_payload(now, digest, host);

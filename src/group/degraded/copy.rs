@@ -81,11 +81,12 @@ impl<S: Mergeable> Copied<S> {
         let document = self.state.document_mut();
         document.copy_of(log);
         // If the document is full, the copy lacks what came last.
-        self.overfills_log = document.catch_up(log) == Err(Error::Full);
+        self.overfills_log = apart(|| document.catch_up(log)) == Err(Error::Full);
         self.safe = document.seen().safe_part(&self.safe, log.seen(), &VersionVector::new());
     }
 
     /// Rule 9. `other` is what the copy is about to take over.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn keep_retiring<X: Outbox<Output<S::Place, S::Data>> + ?Sized>(
         &mut self,
         other: &VersionVector,
@@ -162,11 +163,12 @@ impl<S: Mergeable> Degraded<S> {
         // After a restart the records before this one must take it.
         let newest = recorded.newest();
         let leaps = |delta: &Delta<_, _>| document.has_third_rules() && delta.leaps_from(newest);
-        out.push(match document.missing(&document.wanted_by(recorded), usize::MAX) {
+        // Each output has room for a document.
+        match document.missing(&document.wanted_by(recorded), usize::MAX) {
             Some(Part { delta, is_last: true, .. }) if has_same_rules && !leaps(&delta) => {
-                Output::Store { number, delta }
+                apart(|| out.push(Output::Store { number, delta }));
             }
-            _ => Output::StoreAll { number, document: document.clone() },
-        });
+            _ => apart(|| out.push(Output::StoreAll { number, document: document.clone() })),
+        }
     }
 }

@@ -17,7 +17,7 @@ use super::{
 use crate::council::member::{CouncilMember, SignedRequest};
 use crate::council::{Request, Work};
 use crate::id::{ClientId, Index, Members, Slot};
-use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
+use crate::limits::{BOARD_CHUNK, IS_INLINE, LONGEST_SNAPSHOT, MOST, by_backend};
 use crate::state_machine::StateMachine;
 use crate::time::{Instant, Now, Span};
 use crate::transfer::{Copies, Streams};
@@ -25,6 +25,10 @@ use gathering::Closings;
 
 /// The least time between two words about the time in one epoch, unless a member is heard for the first time in it.
 const BETWEEN_WORDS: Span = Span::millis(100);
+
+/// How many members can each have sent a part of a state. A board needs no room for parts if every state fits one chunk.
+const SOURCES: usize =
+    by_backend(MOST.members, if LONGEST_SNAPSHOT <= BOARD_CHUNK { 0 } else { MOST.members - 1 });
 
 /// The state machine of a council that contains a charter.
 pub trait Governing<C, H>: StateMachine<Command = Decree<C>> {
@@ -43,7 +47,7 @@ pub struct Wiring {
     /// The states that other members fetch.
     pub streams: Streams,
     /// The one that this member fetches.
-    pub copies: Copies<LONGEST_SNAPSHOT>,
+    pub copies: Copies<LONGEST_SNAPSHOT, SOURCES>,
     /// When it next tells the others that it lags. The origin while it does not.
     tells_of_lag_at: Instant,
     closings: Closings,

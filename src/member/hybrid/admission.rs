@@ -78,6 +78,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     }
 
     /// Answers a member with new files.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn testify(&self, of: Slot, run: Run, cx: &mut Context<'_>) {
         let testimony = self.host.witness.testify(of, &self.host.ring.scope, self.council.vault());
         self.constitution().send(
@@ -89,6 +90,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     }
 
     /// Any message that this member's key has signed in this group proves that its files were lost.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn hear_testimony(&mut self, from: Slot, bytes: &[u8]) -> Result<(), Malformed> {
         let (Phase::Asking(joining), ring) = (&mut self.phase, &self.host.ring) else {
             return Ok(());

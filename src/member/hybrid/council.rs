@@ -321,13 +321,14 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         apart(|| {
             let it = decode_all(bytes)?;
             if self.council.wants(from, &Packet::Request(&it)) {
-                checked = Some(self.check_request(&cx.own.config, it).ok_or(Malformed)?);
+                let it = self.check_request(&cx.own.config, it).ok_or(Malformed)?;
+                if objection(self.group.replica().state(), &it.request).is_none() {
+                    checked = Some(it);
+                }
             }
             Ok(())
         })?;
-        if let Some(it) = checked
-            && objection(self.group.replica().state(), &it.request).is_none()
-        {
+        if let Some(it) = checked {
             self.take_request(from, it, cx);
         }
         Ok(())
@@ -349,12 +350,15 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             if self.council.wants(from, &Packet::NewView(it)) {
                 let ring = Recall { ring: &self.host.ring, vault: self.council.vault() };
                 ring.verify_new_view(it).map_err(|_| Malformed)?;
-                apart(|| {
-                    if let Ok(it) = core::mem::replace(decoded, Err(Malformed)) {
-                        let checked = crate::certificates::Checked::attest(it);
-                        begun = self.council.keep_new_view(Shared::new(checked));
-                    }
+                apart(|| begun = Some(it.alone()));
+                let is_kept = apart(|| {
+                    let it = core::mem::replace(decoded, Err(Malformed));
+                    let checked = it.map(crate::certificates::Checked::attest);
+                    checked.is_ok_and(|it| self.council.keep_new_view(Shared::new(it)))
                 });
+                if !is_kept {
+                    begun = None;
+                }
             }
             Ok(())
         })?;

@@ -106,6 +106,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     }
 
     /// Asks a node that is ahead for the next end, or sends the next one to a node that is behind.
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn compare_generations(
         &mut self,
         node: NodeId,

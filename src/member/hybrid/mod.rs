@@ -45,7 +45,7 @@ use crate::council::member::{CouncilMember, Joining, Questions};
 use crate::group::wiring::{Governing, Wiring};
 use crate::group::{self, Group};
 use crate::id::{EntryId, Members, NodeId, Slot};
-use crate::limits::{MESSAGE, MOST, PAYLOAD, REPORTED, REQUESTS};
+use crate::limits::{GATHERED, MESSAGE, MOST, PAYLOAD, REPORTED, REQUESTS};
 use crate::machine::{Machine, Refused};
 use crate::replica::{self, Replica};
 use crate::rules::agreement::{Agreement, HeldBy};
@@ -241,7 +241,7 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
         capacities(0, &[MESSAGE, MOST.batch, MOST.sessions, PAYLOAD, REPORTED, REQUESTS]);
     const MEMBER_IN_SNAPSHOT: usize = 0;
     type Seed = recovery::Seed<K>;
-    type Message = List<u8, MESSAGE>;
+    type Message = List<u8, GATHERED>;
 
     fn prepare(
         _: Now,

@@ -18,7 +18,7 @@ use crate::council::{self, Council};
 use crate::group::wiring::{Governing, Wiring};
 use crate::group::{self, Group};
 use crate::id::{Index, Slot};
-use crate::limits::{Limits, MESSAGE, MOST, PAYLOAD, PROOF, by_backend};
+use crate::limits::{BOARD_CHUNK, Limits, MOST, PAYLOAD, PROOF, by_backend};
 use crate::member::config::{require, slot_among};
 use crate::member::encoded::Encoded;
 use crate::member::frames::Fragments;
@@ -33,7 +33,7 @@ use crate::time::Span;
 
 /// A part of a state takes a round trip. A longer one would overflow the receive buffer of a socket.
 pub(super) fn sizes(config: &Config) -> Sizes {
-    let part = by_backend(config.frame.saturating_mul(64).min(2 * PAYLOAD), MESSAGE / 2);
+    let part = by_backend(config.frame.saturating_mul(64).min(2 * PAYLOAD), BOARD_CHUNK);
     Sizes { payload: DECREE.saturating_add(config.frame).min(PAYLOAD), part, whole: part }
 }
 
@@ -173,7 +173,8 @@ impl<K: Keys> Seed<K> {
         let mut first = Constitution::<K>::new(config);
         let floor = records.of(Kind::End).last().map(|bytes| {
             apart(|| {
-                let end = decode_all::<End<K::Proof>>(bytes)?;
+                // `read_ends` refuses a record with more bytes.
+                let Ok(end) = &End::<K::Proof>::decode(&mut &*bytes) else { return Err(Malformed) };
                 end.restore(&mut first).map(|()| end.proof.stable.checkpoint)
             })
         });

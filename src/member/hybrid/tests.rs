@@ -9,7 +9,9 @@ use crate::group::{
     Answer, COMMANDS, Charter, Critical, Decree, Notes, Point, Report, Seat, client_of,
 };
 use crate::id::{ClientId, Digest, Members, NodeId, Slot};
-use crate::limits::{COMMAND, COUNCIL_STATE, DECREE, Limits, MESSAGE, MOST, PROOF, REQUESTS};
+use crate::limits::{
+    COMMAND, COUNCIL_STATE, DECREE, GATHERED, Limits, MESSAGE, MOST, PROOF, REQUESTS,
+};
 use crate::member::frames::{Fragments, Head};
 use crate::member::{ConfigError, NoKeys, config::FIRST_RULES, encoded::Command, keys::HashOf};
 use crate::{Position, StateMachine, pbft, quorum};
@@ -67,20 +69,21 @@ fn the_longest_report_and_the_largest_state_fit() {
 }
 
 #[test]
-fn the_longest_new_view_fits_into_a_message() {
+fn the_longest_new_view_of_a_correct_primary_fits_into_a_message() {
     let (signature, window) = ([0_u8; PROOF], SHORT_WINDOW as usize);
     let stable = Certificate { signatures: full(signature) };
     let proofs = Proofs { claims: List::first_of(repeat_n(stable.clone(), window)), stable };
     let change = pbft::ViewChange { claims: List::first_of(repeat_n(zero(), window)), ..zero() };
+    let quorum = crate::quorum::byzantine(MOST.members);
     let it = SignedNewView {
         from: zero(),
         view: zero(),
-        changes: full((zero(), change)),
-        proofs: full((signature, proofs)),
+        changes: List::first_of(repeat_n((zero(), change), quorum)),
+        proofs: List::first_of(repeat_n((signature, proofs), quorum)),
         signature,
     };
     let bytes = Count::of(&(Topic::Council(0, Subject::NewView), it));
-    assert!(bytes <= MESSAGE && MESSAGE < bytes + 512, "{bytes} of {MESSAGE}");
+    assert!(bytes <= GATHERED && GATHERED < bytes + 512, "{bytes} of {GATHERED}");
 }
 
 #[test]
@@ -97,7 +100,7 @@ fn all_other_members_can_send_the_longest_message_at_once() {
             whole = all.filter(|it| **it == *message).count().saturating_add(whole);
         })
     };
-    assert_eq!([send(bytes.get(1..).unwrap()), send(&bytes)], [Some(()), None]);
+    assert_eq!([send(bytes.get(..GATHERED).unwrap()), send(&bytes)], [Some(()), None]);
     assert_eq!(whole, MOST.members - 1);
 }
 

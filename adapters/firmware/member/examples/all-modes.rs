@@ -2,7 +2,7 @@
 #![no_std]
 #![no_main]
 
-quorate_board::memory!(ram: 256, stack: 57);
+quorate_board::memory!(ram: 256, stack: 48);
 
 #[cortex_m_rt::entry]
 fn main() -> ! {

@@ -138,7 +138,8 @@ impl StateMachine for Plant {
 
     /// A document is large. This keeps only one on the stack.
     fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
-        let Ok(parts) = &mut Document::decode(&mut bytes) else { return Err(Malformed) };
+        let parts = &mut Document::default();
+        parts.decode_in_place(&mut bytes)?;
         let pressure = u32::decode(&mut bytes)?;
         self.leases.restore(bytes)?;
         self.pressure = pressure;
