@@ -124,7 +124,8 @@ fn a_state_that_is_too_large_to_store_ends_only_one_epoch() -> Verdict {
     }
     let epoch = group.all[0].process.as_ref().map(|it| it.group.opening().epoch);
     assert_eq!(epoch, Some(1), "the members try once to shorten their logs");
-    assert!(delays(&mut group)? <= 6, "there is still room for critical commands");
+    // That opening has no command, so members report only once the council has ordered the request (C28).
+    assert!(delays(&mut group)? <= 9, "there is still room for critical commands");
     Ok(())
 }
 
