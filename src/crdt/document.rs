@@ -53,7 +53,6 @@ impl<K: Clone, T: Clone> Clone for Document<K, T> {
             places: self.places.clone(),
             history: apart(|| self.history.clone()),
             seen: self.seen.clone(),
-            received: apart(|| self.received.clone()),
             stage: apart(|| self.stage.clone()),
             resets: self.resets.clone(),
             ..*self

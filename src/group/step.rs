@@ -24,7 +24,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Machine for Group<S, H>
         out: &mut X,
     ) -> Result<(), Refused> {
         check_outbox(out, self.max_outputs())?;
-        self.step_draining(now, input, out, |_, _| ())
+        self.step_draining(now, &input, out, |_, _| ())
     }
 
     fn deadline(&self) -> Option<Instant> {
@@ -47,22 +47,22 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     pub(crate) fn step_draining<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
-        input: Input<'_, S::Command, H>,
+        input: &Input<'_, S::Command, H>,
         out: &mut X,
         drain: Drain<Self, X>,
     ) -> Result<(), Refused> {
         if self.replica.raft().stopped().is_some() {
             return Err(Refused::Stopped);
         }
-        let is_word = self.hear_word(now, &input);
-        let is_steady = !is_word && self.is_steady(now, &input);
+        let is_word = self.hear_word(now, input);
+        let is_steady = !is_word && self.is_steady(now, input);
         if !is_steady {
             self.schedule.unsettle();
         }
         let mode = if is_steady { Mode::Open } else { self.mode() };
         let takes_part = mode == Mode::Open;
         let out = &mut GroupOutbox { out, drain, is_silent: !takes_part };
-        match (&input, mode) {
+        match (input, mode) {
             _ if is_word => {}
             (Input::Charter(charter), _) => self.learn(charter),
             (&Input::Request { client, sequence }, _) => self.expect(client, sequence),
@@ -100,7 +100,7 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         if is_steady {
             return Ok(());
         }
-        self.watch_reads(now, &input);
+        self.watch_reads(now, input);
         let now = self.schedule.advance(now);
         self.settle(now, out)
     }

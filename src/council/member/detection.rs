@@ -22,11 +22,12 @@ fn node_of(slot: Slot) -> NodeId {
     NodeId::new(u64::from(slot.number()))
 }
 
-/// A failure detector that suspects a silent member after half of the request timeout.
-pub(crate) fn detector(config: &pbft::Config) -> Result<Detector, detector::ConfigError> {
+/// The checked configuration of a failure detector that suspects a silent member after half of the request timeout.
+pub(crate) fn detector(config: &pbft::Config) -> Result<detector::Config, detector::ConfigError> {
     let (timeout, longest) = (config.timeout.divided(2), config.timeout);
     let lan = detector::Config::lan(node_of(config.me), Incarnation::new(config.boot));
-    Detector::new(detector::Config { timeout, longest, ..lan })
+    let own = detector::Config { timeout, longest, ..lan };
+    own.check().map(|()| own)
 }
 
 impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {

@@ -132,11 +132,11 @@ impl<S: StateMachine, P: Clone, Q: SignedRequest> CouncilMember<S, P, Q> {
     pub(crate) fn around(
         council: Council<S>,
         config: &crate::pbft::Config,
-        detector: Detector,
+        detector: detector::Config,
         sizes: Sizes,
     ) -> Self {
         Self {
-            detector,
+            detector: Detector::checked(detector),
             pinged: Members::NONE,
             vault: Vault::without_shares(config),
             council,

@@ -109,7 +109,7 @@ impl<K: Keys> Constitution<K> {
 pub(super) fn step_group<S: State, K: Keys>(
     group: &mut Group<Encoded<S>, HashOf<K>>,
     (nodes, errands): (&Constitution<K>, &mut Errands),
-    input: Input<'_, Command, HashOf<K>>,
+    input: &Input<'_, Command, HashOf<K>>,
     new: &mut NewEntries<'_>,
     cx: &mut Context<'_>,
 ) -> Result<(), Refused> {
@@ -282,7 +282,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 }
                 let input = replica::Input::Message { from, header, entries: &entries, chunk };
                 let new = &mut NewEntries::received(&header, bytes);
-                let _ = self.step_with(Input::Replica(input), new, cx);
+                let _ = self.step_with(&Input::Replica(input), new, cx);
                 cx.buffers.entries.keep(&mut entries);
             }
             Topic::Proposals => proposals::hear(self, from, bytes, cx)?,

@@ -146,17 +146,18 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         matches!(self.phase, Phase::Running | Phase::Leaving(..))
     }
 
+    #[expect(clippy::needless_pass_by_value, reason = "a machine takes its input by value")]
     fn step(
         &mut self,
         input: group::Input<'_, Command, HashOf<K>>,
         cx: &mut Context<'_>,
     ) -> Result<(), Refused> {
-        self.step_with(input, &mut NewEntries::default(), cx)
+        self.step_with(&input, &mut NewEntries::default(), cx)
     }
 
     fn step_with(
         &mut self,
-        input: group::Input<'_, Command, HashOf<K>>,
+        input: &group::Input<'_, Command, HashOf<K>>,
         new: &mut NewEntries<'_>,
         cx: &mut Context<'_>,
     ) -> Result<(), Refused> {
@@ -188,7 +189,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             let _ = step_group(
                 &mut self.group,
                 (state, &mut self.errands),
-                group::Input::Charter(state.charter()),
+                &group::Input::Charter(state.charter()),
                 &mut NewEntries::default(),
                 cx,
             );

@@ -26,7 +26,7 @@ use crate::member::mode::{Context, Own};
 use crate::member::records::{Kind, Records};
 use crate::member::requests::{DECREE, identity};
 use crate::member::{Config, ConfigError, Keys, RecoverError, State, log};
-use crate::membership::Detector;
+use crate::membership;
 use crate::pbft::{self, Checkpoint, Scope};
 use crate::raft::Raft;
 use crate::time::Span;
@@ -40,8 +40,7 @@ pub(super) fn sizes(config: &Config) -> Sizes {
 /// The small parts of the member of a council.
 pub(super) struct CouncilSeed {
     config: council::Config,
-
-    detector: Detector,
+    detector: membership::detector::Config,
     sizes: Sizes,
 }
 
@@ -124,8 +123,11 @@ fn replay<K: Keys>(
         }
     }
     for mut bytes in log.of(Kind::CouncilWrite) {
-        let (write, certificate, has_new_view): (_, _, bool) = Codec::decode(&mut bytes)?;
-        member.replay_write(write, certificate, ring, ring).map_err(|_| Malformed)?;
+        let has_new_view = apart(|| {
+            let (write, certificate, has_new_view): (_, _, bool) = Codec::decode(&mut bytes)?;
+            member.replay_write(write, certificate, ring, ring).map_err(|_| Malformed)?;
+            Ok(has_new_view)
+        })?;
         if has_new_view {
             apart(|| {
                 let decoded = &mut SignedNewView::decode(&mut bytes);
@@ -231,8 +233,12 @@ impl<S: State, K: Keys> Hybrid<S, K> {
 
     #[inline(never)]
     fn read_ends(&mut self, config: &Config, records: Records<'_>) -> Result<(), Malformed> {
-        for bytes in records.of(Kind::End).chain(records.of(Kind::OlderEnd)) {
-            let end = decode_all::<End<K::Proof>>(bytes)?;
+        for mut bytes in records.of(Kind::End).chain(records.of(Kind::OlderEnd)) {
+            // `decode_all` would put two more ends on a board's stack.
+            let end = End::<K::Proof>::decode(&mut bytes)?;
+            if !bytes.is_empty() {
+                return Err(Malformed);
+            }
             let mut next = Constitution::<K>::new(config);
             end.restore(&mut next)?;
             self.generations.ends.keep(end, &next);
@@ -245,8 +251,10 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         self.council.give_shares();
         let floor = self.generations.ends.all().last().map(|it| &it.end);
         replay(&mut self.council, &self.host.ring, floor, records.after(Kind::End))?;
-        self.host.witness =
-            apart(|| records.of(Kind::Witness).map(decode_all).collect::<Result<_, _>>())?;
+        apart(|| {
+            let witness = records.of(Kind::Witness).map(decode_all).collect::<Result<_, _>>();
+            witness.map(|it| self.host.witness = it)
+        })?;
         self.group.replica_mut().first_state().has_liars = true;
         log::recover(self.group.replica_mut(), log::base(records), records)?;
         self.group.found().map_err(ConfigError::Hybrid)?;

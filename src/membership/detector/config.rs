@@ -38,7 +38,7 @@ impl Config {
     }
 
     /// Checks the configuration.
-    pub(super) fn check(&self) -> Result<(), ConfigError> {
+    pub(crate) fn check(&self) -> Result<(), ConfigError> {
         let is_sound = Span::millis(1) <= self.timeout && self.timeout <= self.longest;
         if is_sound { Ok(()) } else { Err(ConfigError::Timeouts) }
     }

@@ -123,7 +123,13 @@ impl Detector {
     /// [`ConfigError`] if the configuration is invalid.
     pub fn new(config: Config) -> Result<Self, ConfigError> {
         config.check()?;
-        Ok(Self {
+        Ok(Self::checked(config))
+    }
+
+    /// For a configuration that was checked.
+    #[inline(always)]
+    pub(crate) const fn checked(config: Config) -> Self {
+        Self {
             config,
             now: Instant::ORIGIN,
             peers: List::new(),
@@ -133,7 +139,7 @@ impl Detector {
             outlived_by: Incarnation::ZERO,
             reported: (0, Incarnation::ZERO),
             next_due: None,
-        })
+        }
     }
 
     /// The verdict on a peer; `None` if it is not watched.

@@ -79,7 +79,7 @@ fn learn_identity() {
     assert!(client.and_then(|it| it.with_keys(plant::ENGINEER, Spy)).is_ok());
 }
 
-quorate_board::memory!(ram: 256, stack: 57);
+quorate_board::memory!(ram: 256, stack: 48);
 
 #[cortex_m_rt::entry]
 fn main() -> ! {

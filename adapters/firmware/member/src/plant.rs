@@ -29,7 +29,7 @@ pub const TIMEOUT: Span = Span::secs(5);
 pub const LIMITS: Limits = Limits {
     members: 4,
     runs: 24,
-    entries: 96,
+    entries: 92,
     batch: 3,
     sessions: 6,
     snapshot: 3_072,

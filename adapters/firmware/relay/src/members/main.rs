@@ -374,7 +374,8 @@ fn all_modes(programs: &Path, folder: &Path) -> Result {
     group.name_successor()?;
     group.rely_on_successor(Group::critical)?;
     group.cut_all_cables()?;
-    group.fits(256 << 10)
+    // The rest of 256 KiB is for the network stack and the application.
+    group.fits(208_000 + MARGIN)
 }
 
 fn raft_alone(programs: &Path, folder: &Path) -> Result {
