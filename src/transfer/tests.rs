@@ -128,7 +128,7 @@ fn a_member_that_confirms_nothing_gets_ever_fewer_bytes() {
     let mut ask = |millis| {
         let now = Instant::ORIGIN.after(Span::millis(millis));
         streams
-            .chunks(now, TIMEOUT, request, LENGTH, LENGTH)
+            .chunks(now, TIMEOUT, request, LENGTH, LENGTH / 2)
             .iter()
             .map(ExactSizeIterator::len)
             .sum::<usize>()
