@@ -153,8 +153,10 @@ mod without_an_allocator {
     use super::*;
     use quorate::__private::sandbox::Fuse;
     use quorate::codec::{Malformed, NoRoom, Sink};
+    use quorate::crdt::Actor;
     use quorate::hlc::Stamp;
-    use quorate::id::ClientId;
+    use quorate::id::{ClientId, Index, Slot};
+    use quorate::limits::ACTORS;
     use quorate::member::{Raft, Start};
     use quorate::{Position, StateMachine};
     use std::cell::Cell;
@@ -436,6 +438,104 @@ mod without_an_allocator {
                 let outcome = group.ask(0, &Request::Normal(write(9, nth % 20)));
                 assert!(matches!(outcome, Ok(Outcome::Done(_))), "{nth}: {outcome:?}");
             }
+        });
+    }
+
+    /// Four members whose document has six free actors: for the log, for the founders, and for one successor.
+    fn with_room_for_one_successor() -> Group {
+        let mut state = Data::with_rules(RulesNumber::NEWEST);
+        for slot in (8..).take(ACTORS - 6) {
+            let actor = Actor::new(Slot::new(slot), Index::ZERO);
+            let name = Name::new("t").unwrap();
+            let write = Command::Write { name, text: Text::new("x").unwrap() };
+            state.apply(actor.position(Stamp::at_millis(slot.into())), &write);
+        }
+        let config = Group::config(4).with_limits(Limits { members: 4, ..BOARD });
+        let mut group = Group::new(&config, state, 1).unwrap();
+        add(&mut group, Request::Normal);
+        group
+    }
+
+    /// Cuts all members off, and asks each of these nodes to add one. Returns how many have confirmed that.
+    fn add_alone(group: &mut Group, nodes: &[u64]) -> i64 {
+        let add = Command::Add { name: Name::new("n").unwrap(), amount: 1 };
+        let mut confirmed = 0;
+        cut_off(group, group.hosts.len());
+        group.run(Span::secs(4));
+        for &node in nodes {
+            ask_only(group, node);
+            let outcome = group.ask(1, &Request::Anyway(add.clone())).unwrap();
+            confirmed += i64::from(matches!(outcome, Outcome::Unmerged(Response::Count(_))));
+        }
+        cut_off(group, 0);
+        group.run(Span::secs(10));
+        confirmed
+    }
+
+    /// Starts a new node, and lets the operator ask that it replaces an old one.
+    fn begin_replacing(group: &mut Group, old: u64, new: u64) {
+        let key = TestKeys::of(new).unwrap().public();
+        let old = NodeId::new(old);
+        let new = NodeId::new(new);
+        let voters = Vec::from_iter(member(group, 3).voters().map(|it| Group::node(it.number())));
+        group.config = group.config.clone().with_contacts(voters);
+        group.users[CLIENTS - 1] = group.new_user(CLIENTS - 1).unwrap();
+        group.add_host(new, Disk::default()).unwrap();
+        let request = Request::Replace { old, new, key };
+        group.step_user(CLIENTS - 1, quorate::member::client::Input::Ask(&request)).unwrap();
+    }
+
+    fn replace(group: &mut Group, old: u64, new: u64) {
+        begin_replacing(group, old, new);
+        group.run(Span::secs(5));
+        assert_eq!(group.users[CLIENTS - 1].outcome, Some(Outcome::Changed));
+    }
+
+    fn count(group: &Group) -> i64 {
+        member(group, 3).state().count(Name::new("n").unwrap())
+    }
+
+    #[test]
+    fn one_successor_takes_the_last_actor() {
+        on_a_large_stack(|| {
+            let group = &mut with_room_for_one_successor();
+            assert_eq!(add_alone(group, &[1, 2, 3, 4]), 4);
+            replace(group, 1, 5);
+            assert_eq!(add_alone(group, &[5]), 1);
+            replace(group, 2, 6);
+            assert_eq!(add_alone(group, &[5, 6]), 1);
+            assert_eq!(count(group), 7);
+        });
+    }
+
+    #[test]
+    fn two_successors_do_not_both_confirm_changes_for_the_last_actor() {
+        on_a_large_stack(|| {
+            let group = &mut with_room_for_one_successor();
+            assert_eq!(add_alone(group, &[1, 2, 3, 4]), 4);
+            replace(group, 1, 5);
+            replace(group, 2, 6);
+            let confirmed = add_alone(group, &[5, 6]);
+            assert_eq!(count(group), 5 + confirmed);
+        });
+    }
+
+    /// The state takes nine frames, and a board keeps no part of it.
+    #[test]
+    fn a_member_fetches_a_whole_state_while_frames_are_lost() {
+        on_a_large_stack(|| {
+            type Boards = Sandbox<Hybrid<Blob, TestKeys>>;
+            let config =
+                Boards::config(4).with_limits(Limits { members: 4, ..BOARD }).with_frame_size(384);
+            let mut group = Boards::new(&config, Blob(0), 1).unwrap();
+            group.hosts[3].sides = 2;
+            for _ in 0..2 * BOARD.entries {
+                assert_eq!(group.ask(0, &Request::Normal(2_800)), Ok(Outcome::Done(())));
+            }
+            group.hosts[3].sides = 1;
+            group.faults.lost = 300;
+            let is_level = |it: &Boards| it.members().all(|it| it.state().0 == 2_800);
+            assert!(group.run_until(Span::secs(30), is_level));
         });
     }
 

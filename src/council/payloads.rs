@@ -81,3 +81,66 @@ impl<C: Clone> Payloads<C> {
         self.payloads.iter().map(|it| *it.0).find(|it| !is_needed(*it))
     }
 }
+
+#[cfg(test)]
+#[cfg(not(feature = "alloc"))]
+mod tests {
+    use super::*;
+    use crate::codec::{Malformed, NoRoom, Sink};
+    use crate::council::{Config, Work};
+    use crate::hlc::{self, Stamp};
+    use crate::id::{ClientId, Members, Slot};
+    use crate::pbft::{self, Value};
+    use crate::state_machine::Position;
+    use std::vec::Vec;
+
+    struct Stateless;
+
+    impl StateMachine for Stateless {
+        type Command = ();
+        type Response = ();
+
+        fn apply(&mut self, _: Position, (): &()) {}
+
+        fn snapshot<K: Sink + ?Sized>(&self, _: &mut K) -> Result<(), NoRoom> {
+            Ok(())
+        }
+
+        fn restore(&mut self, _: &[u8]) -> Result<(), Malformed> {
+            Ok(())
+        }
+    }
+
+    /// Offers the payloads with these names to a member that has committed others, from the first position on.
+    fn kept(committed: &[u8], offered: impl Iterator<Item = u8>) -> Vec<u8> {
+        let pbft = pbft::Config::lan(Slot::new(0), Members::first(4), 1);
+        let pbft = pbft::Config { slots: 4, interval: 1, ..pbft };
+        let clock = hlc::Config { max_offset: pbft.max_offset, reserve: None };
+        let config = Config { pbft, clock, epoch: 1, depth: 1 };
+        let mut council = Council::new(config, Stateless).unwrap();
+        for (index, name) in (1..=u64::MAX).zip(committed) {
+            let value = Value { digest: Digest::new([*name; 32]), stamp: Stamp::ZERO };
+            council.committed.insert(Index::new(index), value).unwrap();
+        }
+        for name in offered {
+            let request = Request { client: ClientId::new(1), sequence: 1, work: Work::Read };
+            assert!(council.keep_payload(Digest::new([name; 32]), &[request]));
+        }
+        (0..=u8::MAX).filter(|it| council.payload(Digest::new([*it; 32])).is_some()).collect()
+    }
+
+    #[test]
+    fn a_payload_that_is_not_committed_makes_room_first() {
+        let kept = kept(&[200, 1, 100], [200, 1, 100].into_iter().chain(10..50));
+        assert_eq!(kept.len(), MOST);
+        assert!([200, 1, 100, 49].iter().all(|it| kept.contains(it)), "{kept:?}");
+    }
+
+    #[test]
+    fn among_committed_payloads_the_last_one_makes_room() {
+        let committed: Vec<u8> = (1..=100).rev().take(MOST).collect();
+        let kept = kept(&committed, committed.iter().copied().chain([200]));
+        let lost: Vec<_> = committed.iter().filter(|it| !kept.contains(it)).collect();
+        assert_eq!(lost, [committed.last().unwrap()]);
+    }
+}
