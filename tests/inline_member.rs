@@ -151,13 +151,14 @@ fn a_group_says_that_its_state_is_too_large_and_lets_it_shrink() {
 #[cfg(not(feature = "alloc"))]
 mod without_an_allocator {
     use super::*;
-    use quorate::__private::sandbox::Fuse;
-    use quorate::codec::{Malformed, NoRoom, Sink};
+    use quorate::__private::sandbox::{Fuse, Tamper};
+    use quorate::codec::{Codec, Malformed, NoRoom, Sink};
     use quorate::crdt::Actor;
+    use quorate::group::Segment;
     use quorate::hlc::Stamp;
     use quorate::id::{ClientId, Index, Slot};
     use quorate::limits::ACTORS;
-    use quorate::member::{Raft, Start};
+    use quorate::member::{Bytes, Input, Raft, Start};
     use quorate::{Position, StateMachine};
     use std::cell::Cell;
 
@@ -517,6 +518,57 @@ mod without_an_allocator {
             replace(group, 2, 6);
             let confirmed = add_alone(group, &[5, 6]);
             assert_eq!(count(group), 5 + confirmed);
+        });
+    }
+
+    /// Sends the entries of the newest opening with another timestamp, if a member fetches them.
+    struct FalseOpenings;
+
+    impl Tamper for FalseOpenings {
+        fn hear(&mut self, _: Input<'_>) -> Vec<Output> {
+            Vec::new()
+        }
+
+        fn replace(&mut self, output: Output) -> Vec<Output> {
+            let head = 34;
+            let Output::Send { to, bytes } = &output else { return vec![output] };
+            // The frame is no fragment, and its topic is a segment.
+            let Some(mut rest) = bytes[head - 1..].strip_prefix(&[0, 2]) else {
+                return vec![output];
+            };
+            let segment = Segment::decode(&mut rest).unwrap();
+            if !segment.term.is_certified() || segment.term.epoch() != segment.epoch {
+                return vec![output];
+            }
+            let mut lie = Bytes::new();
+            lie.put(&bytes[..bytes.len() - rest.len()]).unwrap();
+            (u64::decode(&mut rest).unwrap() - 1).encode(&mut lie).unwrap();
+            lie.put(rest).unwrap();
+            vec![Output::Send { to: *to, bytes: lie }]
+        }
+    }
+
+    /// The successor appends the false entries, drops them, and appends the true ones, all in one step.
+    #[test]
+    fn a_successor_that_was_sent_a_false_opening_starts_from_its_files() {
+        on_a_large_stack(|| {
+            let is_misled = |it: &(usize, Note<_>)| {
+                matches!(it, (4, Note::Output(Output::Event(Event::Misled { .. }))))
+            };
+            let mut misled = 0;
+            for liar in 1..4 {
+                let config = Group::config(4).with_limits(Limits { members: 4, ..BOARD });
+                let state = Data::with_rules(RulesNumber::NEWEST);
+                let group = &mut Group::new(&config, state, 1).unwrap();
+                add(group, Request::Normal);
+                group.hosts[liar].liar = Some(Box::new(FalseOpenings));
+                group.notes = Some(Vec::new());
+                begin_replacing(group, 1, 5);
+                let was_misled = |it: &Group| it.notes.iter().flatten().any(is_misled);
+                misled += usize::from(group.run_until(Span::secs(1), was_misled));
+                assert_eq!(group.start(4), Ok(()), "liar {liar}");
+            }
+            assert!(misled > 0);
         });
     }
 
