@@ -256,6 +256,8 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         last: Index,
         out: &mut GroupOutbox<'_, Self, X>,
     ) {
+        // A write that waits may name the entries that are dropped. Without them, its record would make the files unreadable.
+        self.make_room(out);
         self.certified.forget_hash();
         if self.replica.roll_back(last).is_err() {
             self.replica.stop(out);
