@@ -56,6 +56,9 @@ mod owned;
 mod room;
 mod spent;
 mod split;
+#[cfg(test)]
+#[cfg(not(feature = "alloc"))]
+mod tests;
 
 pub use interface::{Config, Happened, Input, Output, Present};
 #[cfg(feature = "alloc")]
