@@ -221,15 +221,29 @@ impl VersionVector {
     /// The first owner of a slot always may. A later one needs a place for itself, for each other slot that has no actor yet, and for each
     /// other successor. At most so many `successors` are members, this one included. Without this rule, two boards could each confirm changes
     /// for the last free place.
-    pub(crate) fn has_place_for(&self, me: Actor, others: Members, successors: usize) -> bool {
-        let first_of = |slot| Actor::new(slot, Index::ZERO);
+    ///
+    /// This is the document after the entry `applied`. If that is from before the member got its slot, any former member may have an actor that
+    /// is not here yet. So each of those needs a place too, up to three for each slot.
+    pub(crate) fn has_place_for(
+        &self,
+        me: Actor,
+        applied: Index,
+        others: Members,
+        successors: usize,
+    ) -> bool {
         if me.0 <= 0xff || self.of(me) > Stamp::ZERO {
             return true;
         }
-        let has_actor = |slot| self.iter().any(|it| first_of(slot).is_followed_by(it.0));
-        let unused = others.iter().filter(|it| !has_actor(*it)).count();
+        let is_unused = |first: Actor| !self.iter().any(|it| first.is_followed_by(it.0));
+        let unused = others.iter().filter(|it| is_unused(Actor::new(*it, Index::ZERO))).count();
         let members = others.len().saturating_add(1);
-        let new = unused.saturating_add(successors.max(1)).min(members);
+        let new = if applied.number() >= me.0 >> 8 {
+            unused.saturating_add(successors.max(1)).min(members)
+        } else {
+            let own = usize::from(is_unused(Actor(me.0 & 0xff)));
+            let later = successors.max(1).min(members.saturating_mul(2));
+            unused.saturating_add(own).saturating_add(later)
+        };
         let log = usize::from(self.of(Actor::LOG) == Stamp::ZERO);
         self.len().saturating_add(new).saturating_add(log) <= ACTORS
     }

@@ -339,7 +339,8 @@ impl<S: Mergeable> Degraded<S> {
         }
         let known = present.state.document().seen();
         let successors = beside.successors.unwrap_or(usize::MAX);
-        if !known.has_place_for(known.successor_of(self.me), present.others, successors) {
+        let actor = known.successor_of(self.me);
+        if !known.has_place_for(actor, present.applied, present.others, successors) {
             return Err(Refused::NeedsQuorum);
         }
         let weight = usize::try_from(S::weight(command)).unwrap_or(usize::MAX).max(beside.weight);
