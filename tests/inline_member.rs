@@ -574,7 +574,7 @@ mod without_an_allocator {
 
     /// The state takes nine frames, and a board keeps no part of it.
     #[test]
-    fn a_member_fetches_a_whole_state_while_frames_are_lost() {
+    fn a_member_fetches_a_state_while_frames_are_lost() {
         on_a_large_stack(|| {
             type Boards = Sandbox<Hybrid<Blob, TestKeys>>;
             let config =

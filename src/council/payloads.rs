@@ -7,8 +7,16 @@ use crate::id::{Digest, Index};
 use crate::limits::{IS_INLINE, SLOTS, by_backend};
 use crate::state_machine::StateMachine;
 
-/// The most payloads stored: one window each for two views. A board has room for one window, and asks its host again for any other.
-const MOST: usize = by_backend(2 * SLOTS, SLOTS);
+/// The most payloads stored: one window each for two views. A board has room for half a window, and asks its host again for any other.
+const MOST: usize = by_backend(2 * SLOTS, SLOTS / 2);
+
+/// When a payload is executed. The last in this order is discarded first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Need {
+    At(Index),
+    Perhaps,
+    Past,
+}
 
 impl<S: StateMachine> Council<S> {
     /// Stores a payload. Returns whether it is stored now.
@@ -21,8 +29,13 @@ impl<S: StateMachine> Council<S> {
         if IS_INLINE && held.is_full() && held.get(&digest).is_none() {
             // The next payload to execute stays, because the host is asked for it only once.
             let needed_at = |digest: &Digest| {
-                let mut later = self.committed.iter_from(&self.executed.next());
-                later.find(|it| it.1.digest == *digest).map_or(Index::new(u64::MAX), |it| *it.0)
+                let mut at = self.committed.iter().filter(|it| it.1.digest == *digest).peekable();
+                let is_committed = at.peek().is_some();
+                match at.find(|it| *it.0 > self.executed) {
+                    Some((index, _)) => Need::At(*index),
+                    None if is_committed => Need::Past,
+                    None => Need::Perhaps,
+                }
             };
             if let Some(last) = held.iter().map(|it| *it.0).max_by_key(needed_at) {
                 self.payloads.forget(last);

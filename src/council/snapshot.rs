@@ -91,6 +91,8 @@ impl<S: StateMachine> Council<S> {
         self.clock.raise(at.stamp);
         self.time.steady.start(at.stamp);
         (self.diverged_at, self.fetching) = (None, None);
+        // After a divergence, this member executes positions again.
+        self.payload_requested = self.payload_requested.min(executed);
         Ok(())
     }
 }

@@ -2,8 +2,10 @@
 //!
 //! Only the whole state has a digest. So each source writes a copy of its own, and no liar can spoil another's. All sources race for a small
 //! part of the state. Then only the one that would finish first is asked, for as long as it keeps half of that speed. Otherwise they race again.
+//! A board may have room for only one copy. Its sources then take [turns](super::turns).
 
 use super::Gaps;
+use super::turns::{Copying, Turns};
 use crate::bounded::{List, Map};
 use crate::id::{Index, Members, Slot};
 use crate::limits::MOST;
@@ -81,25 +83,28 @@ enum Asked {
     },
 }
 
-/// The copies of the state that a member lacks. Each has at most `N` bytes, and so many `SOURCES` can have one that is not whole.
+/// The copies of the state that a member lacks. Each has at most `N` bytes. There is room for one of each source, or for only one.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-pub struct Copies<const N: usize, const SOURCES: usize = { MOST.members }> {
+pub struct Copies<const N: usize, const ROOM: usize = { MOST.members }> {
     of: Option<Index>,
     sources: Members,
-    by_source: Map<Slot, Copy<N>, SOURCES>,
+    by_source: Map<Slot, Copy<N>, ROOM>,
     /// The sources whose copy was whole, and did not do. They are asked again when no other one sends anything.
     spent: Members,
     asked: Asked,
     reviewed_at: Instant,
     /// A source takes a repeated request for a loss. So the reviews become rarer while a round trip outlasts them.
     retry: Option<Retry>,
+    turns: Turns,
 }
 
 fn rate_of(bytes: usize, time: Span) -> u64 {
     Span::secs(bytes as u64).divided(time.as_micros()).as_micros()
 }
 
-impl<const N: usize, const SOURCES: usize> Copies<N, SOURCES> {
+impl<const N: usize, const ROOM: usize> Copies<N, ROOM> {
+    const TAKES_TURNS: bool = ROOM == 1;
+
     /// Takes chunks of the state at this index only, or of none.
     pub fn want(&mut self, state: Option<Index>) {
         if self.of != state {
@@ -108,6 +113,9 @@ impl<const N: usize, const SOURCES: usize> Copies<N, SOURCES> {
             self.spent = Members::NONE;
             self.asked = Asked::Nobody;
             self.retry = None;
+            if state.is_none() {
+                self.turns = Turns::default();
+            }
         }
     }
 
@@ -136,6 +144,9 @@ impl<const N: usize, const SOURCES: usize> Copies<N, SOURCES> {
         let retry = self.retry.get_or_insert(Retry::between(timeout, timeout.times(LONGEST_WAIT)));
         if time < retry.wait() && self.asked != Asked::Nobody {
             return Members::NONE;
+        }
+        if Self::TAKES_TURNS {
+            return self.review_turn(now, sources);
         }
         let gain = |source| {
             self.by_source.get(&source).map_or(0, |it| it.received().saturating_sub(it.at_review))
@@ -167,6 +178,25 @@ impl<const N: usize, const SOURCES: usize> Copies<N, SOURCES> {
         to_ask.minus(self.spent)
     }
 
+    /// Returns the source whose turn it is.
+    fn review_turn(&mut self, now: Instant, sources: Members) -> Members {
+        let copying = match self.by_source.values().next() {
+            _ if !self.spent.is_empty() => Copying::Spent,
+            None => Copying::NotBegun,
+            Some(it) if it.received() > it.at_review => Copying::Grows,
+            Some(_) => Copying::Stands,
+        };
+        if self.turns.review(sources, copying) {
+            self.by_source.clear();
+            self.spent = Members::NONE;
+        }
+        self.by_source.values_mut().for_each(|it| it.at_review = it.received());
+        self.reviewed_at = now;
+        let Some(source) = self.turns.source() else { return Members::NONE };
+        self.asked = Asked::One { source, rate: 0 };
+        Members::only(source)
+    }
+
     fn begin_race(&mut self, now: Instant) {
         self.by_source.iter_mut().for_each(|(_, it)| it.at_start = it.received());
         self.asked = Asked::All { since: now };
@@ -176,13 +206,9 @@ impl<const N: usize, const SOURCES: usize> Copies<N, SOURCES> {
     pub fn take(&mut self, now: Instant, chunk: Chunk<'_>) -> Option<Next<N>> {
         let Chunk { from, of, length, offset, bytes } = chunk;
         let fits = length <= N && offset.saturating_add(bytes.len()) <= length;
-        if self.of != Some(of) || !fits || self.spent.contains(from) {
+        let has_turn = !Self::TAKES_TURNS || self.turns.source() == Some(from);
+        if self.of != Some(of) || !fits || !has_turn || self.spent.contains(from) {
             return None;
-        }
-        if bytes.len() == length {
-            self.finish(from);
-            self.by_source.remove(&from);
-            return List::copy_of(bytes).map(Next::Whole);
         }
         let new = Copy {
             bytes: List::new(),
@@ -200,7 +226,8 @@ impl<const N: usize, const SOURCES: usize> Copies<N, SOURCES> {
             if received > before { 0 } else { copy.early.saturating_add((offset > before).into()) };
         let has_news = received > before || (offset > before && copy.early == OVERTAKING);
         if received == length {
-            self.finish(from);
+            self.spent = self.spent.with(from);
+            self.asked = Asked::Nobody;
             return self.by_source.remove(&from).map(|it| Next::Whole(it.bytes));
         }
         let race = length.checked_div(RACE.saturating_mul(self.sources.len())).unwrap_or(0);
@@ -215,11 +242,6 @@ impl<const N: usize, const SOURCES: usize> Copies<N, SOURCES> {
             Asked::One { source, .. } => source == from,
         };
         (is_asked && has_news).then_some(Next::Ask(received))
-    }
-
-    const fn finish(&mut self, source: Slot) {
-        self.spent = self.spent.with(source);
-        self.asked = Asked::Nobody;
     }
 
     fn end_race(&mut self, now: Instant, since: Instant) {

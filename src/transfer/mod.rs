@@ -8,6 +8,7 @@ mod gaps;
 mod streams;
 #[cfg(test)]
 mod tests;
+mod turns;
 
 pub use copies::{Chunk, Copies, Next};
 pub(crate) use gaps::Gaps;

@@ -5,7 +5,7 @@
 
 use crate::bounded::{List, Map};
 use crate::id::{Index, Slot};
-use crate::limits::{IS_INLINE, MOST, by_backend};
+use crate::limits::{MOST, by_backend};
 use crate::pace::{Retry, Window};
 use crate::time::{Instant, Span};
 use core::ops::Range;
@@ -41,10 +41,7 @@ struct State {
 
 impl Source for State {
     fn end_of_piece(&self, start: u64, most: u32) -> Option<u64> {
-        // A board may have no room for the copy of a state that fits one chunk.
-        let is_whole = IS_INLINE && self.length <= self.longest_chunk;
-        let size = if is_whole { self.length } else { self.longest_chunk.min(most.into()) };
-        let end = start.saturating_add(size.max(1));
+        let end = start.saturating_add(self.longest_chunk.min(most.into()).max(1));
         (start < self.length).then_some(end.min(self.length))
     }
 

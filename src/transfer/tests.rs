@@ -35,10 +35,14 @@ struct Fetched {
 
 /// Fetches a state from three sources. So many of a thousand messages are lost.
 fn fetch(peers: [Peer; 3], lost: u64) -> Fetched {
+    fetch_with_room::<3>(peers, lost)
+}
+
+fn fetch_with_room<const ROOM: usize>(peers: [Peer; 3], lost: u64) -> Fetched {
     let rng = &mut Rng::new(1);
     let state: Vec<u8> = (0..LENGTH).map(|_| rng.draw().to_le_bytes()[0]).collect();
     let garbage = std::vec![0; LENGTH];
-    let mut copies = std::boxed::Box::new(Copies::<LENGTH>::default());
+    let mut copies = std::boxed::Box::new(Copies::<LENGTH, ROOM>::default());
     let mut streams = [Streams::NONE; 3];
     let mut free_at = [Instant::ORIGIN; 3];
     let mut flights = BTreeMap::from([((Instant::ORIGIN, 0), Flight::Review)]);
@@ -122,13 +126,33 @@ fn a_transfer_ends_although_messages_are_lost() {
 }
 
 #[test]
+fn with_room_for_one_copy_a_liar_costs_one_turn() {
+    let silent = Peer { rates: [1; 2], lies: false };
+    let trickles = Peer { rates: [10_000; 2], lies: false };
+    let sends_garbage = Peer { rates: [2_000_000; 2], lies: true };
+    let turn = TIMEOUT.times(17).as_micros() * 100 / LENGTH as u64;
+    for liar in [silent, trickles, sends_garbage] {
+        let Fetched { time, .. } = fetch_with_room::<1>([liar, QUICK, QUICK], 0);
+        assert!(time < turn + 150, "{time} % of the time");
+    }
+}
+
+#[test]
+fn with_room_for_one_copy_turns_grow_until_a_slow_source_ends_its_copy() {
+    let rate = LENGTH as u64 / 4;
+    let Fetched { bytes, .. } =
+        fetch_with_room::<1>([Peer { rates: [rate; 2], lies: false }; 3], 10);
+    assert!((150..1_000).contains(&bytes), "{bytes} % of the bytes");
+}
+
+#[test]
 fn a_member_that_confirms_nothing_gets_ever_fewer_bytes() {
     let mut streams = Streams::NONE;
     let request = Request { from: Slot::new(1), of: OF, position: 0 };
     let mut ask = |millis| {
         let now = Instant::ORIGIN.after(Span::millis(millis));
         streams
-            .chunks(now, TIMEOUT, request, LENGTH, LENGTH / 2)
+            .chunks(now, TIMEOUT, request, LENGTH, LENGTH)
             .iter()
             .map(ExactSizeIterator::len)
             .sum::<usize>()

@@ -26,9 +26,9 @@ use gathering::Closings;
 /// The least time between two words about the time in one epoch, unless a member is heard for the first time in it.
 const BETWEEN_WORDS: Span = Span::millis(100);
 
-/// How many members can each have sent a part of a state. A board needs no room for parts if every state fits one chunk.
-const SOURCES: usize =
-    by_backend(MOST.members, if LONGEST_SNAPSHOT <= BOARD_CHUNK { 0 } else { MOST.members - 1 });
+/// For how many copies of a state a member has room. A board whose states are short needs no race between its sources.
+const COPIES: usize =
+    by_backend(MOST.members, if LONGEST_SNAPSHOT <= BOARD_CHUNK { 1 } else { MOST.members - 1 });
 
 /// The state machine of a council that contains a charter.
 pub trait Governing<C, H>: StateMachine<Command = Decree<C>> {
@@ -47,7 +47,7 @@ pub struct Wiring {
     /// The states that other members fetch.
     pub streams: Streams,
     /// The one that this member fetches.
-    pub copies: Copies<LONGEST_SNAPSHOT, SOURCES>,
+    pub copies: Copies<LONGEST_SNAPSHOT, COPIES>,
     /// When it next tells the others that it lags. The origin while it does not.
     tells_of_lag_at: Instant,
     closings: Closings,
