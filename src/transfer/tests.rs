@@ -128,10 +128,9 @@ fn a_transfer_ends_although_messages_are_lost() {
 #[test]
 fn with_room_for_one_copy_a_liar_costs_one_turn() {
     let silent = Peer { rates: [1; 2], lies: false };
-    let trickles = Peer { rates: [10_000; 2], lies: false };
     let sends_garbage = Peer { rates: [2_000_000; 2], lies: true };
     let turn = TIMEOUT.times(17).as_micros() * 100 / LENGTH as u64;
-    for liar in [silent, trickles, sends_garbage] {
+    for liar in [silent, SLOW, sends_garbage] {
         let Fetched { time, .. } = fetch_with_room::<1>([liar, QUICK, QUICK], 0);
         assert!(time < turn + 150, "{time} % of the time");
     }
