@@ -146,7 +146,7 @@ impl<const N: usize, const ROOM: usize> Copies<N, ROOM> {
             return Members::NONE;
         }
         if Self::TAKES_TURNS {
-            return self.review_turn(now, sources);
+            return self.review_turn(now, timeout, sources);
         }
         let gain = |source| {
             self.by_source.get(&source).map_or(0, |it| it.received().saturating_sub(it.at_review))
@@ -179,14 +179,15 @@ impl<const N: usize, const ROOM: usize> Copies<N, ROOM> {
     }
 
     /// Returns the source whose turn it is.
-    fn review_turn(&mut self, now: Instant, sources: Members) -> Members {
+    fn review_turn(&mut self, now: Instant, timeout: Span, sources: Members) -> Members {
         let copying = match self.by_source.values().next() {
             _ if !self.spent.is_empty() => Copying::Spent,
             None => Copying::NotBegun,
             Some(it) if it.received() > it.at_review => Copying::Grows,
             Some(_) => Copying::Stands,
         };
-        if self.turns.review(sources, copying) {
+        let timeouts = now.since(self.reviewed_at).divided(timeout.as_micros()).as_micros();
+        if self.turns.review(sources, copying, timeouts.try_into().unwrap_or(u32::MAX)) {
             self.by_source.clear();
             self.spent = Members::NONE;
         }

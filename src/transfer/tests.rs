@@ -144,6 +144,22 @@ fn with_room_for_one_copy_turns_grow_until_a_slow_source_ends_its_copy() {
     assert!((150..1_000).contains(&bytes), "{bytes} % of the bytes");
 }
 
+/// A group reviews between two attempts to fetch entries, and a liar can make each attempt longer than the last.
+#[test]
+fn rare_reviews_do_not_lengthen_the_turn_of_a_liar() {
+    let mut copies = Copies::<100, 1>::default();
+    copies.want(Some(OF));
+    let liar = Slot::new(0);
+    let loses_turn = |nth: &u64| {
+        let now = Instant::ORIGIN.after(TIMEOUT.times(1 << nth));
+        let asked = copies.review(now, TIMEOUT, Members::first(3));
+        let offset = copies.received(liar);
+        copies.take(now, Chunk { from: liar, of: OF, length: 100, offset, bytes: b"a" });
+        !asked.contains(liar)
+    };
+    assert_eq!((0..20).find(loses_turn), Some(5));
+}
+
 #[test]
 fn a_member_that_confirms_nothing_gets_ever_fewer_bytes() {
     let mut streams = Streams::NONE;

@@ -5,7 +5,7 @@
 
 use crate::id::{Members, Slot};
 
-/// A first turn lasts for at most so many reviews.
+/// A first turn lasts for at most so many timeouts. A count of reviews would be no bound, because a liar can make them ever rarer.
 const LONGEST: u32 = 16;
 /// It ends after so many reviews without a new byte, or after one if the source has sent nothing. A source pauses before it repeats a chunk.
 const STILL: u32 = 4;
@@ -26,8 +26,8 @@ pub(super) enum Copying {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Turns {
     source: Option<Slot>,
-    /// The reviews in this turn, and since the copy last grew.
-    reviews: u32,
+    /// The timeouts in this turn, and the reviews since the copy last grew.
+    timeouts: u32,
     still: u32,
     /// How many turns have ended.
     ended: u32,
@@ -39,9 +39,10 @@ impl Turns {
         self.source
     }
 
-    /// Counts a review. Returns whether the next source's turn begins. A turn goes on across states, so a new state gives a liar no more time.
-    pub(super) fn review(&mut self, sources: Members, copying: Copying) -> bool {
-        self.reviews = self.reviews.saturating_add(1);
+    /// Counts a review that comes so many timeouts after the last one. Returns whether the next source's turn begins. A turn goes on across
+    /// states, so a new state gives a liar no more time.
+    pub(super) fn review(&mut self, sources: Members, copying: Copying, timeouts: u32) -> bool {
+        self.timeouts = self.timeouts.saturating_add(timeouts.max(1));
         self.still = if copying == Copying::Grows { 0 } else { self.still.saturating_add(1) };
         let rounds = self.ended.checked_div(sources.len().try_into().unwrap_or(0)).unwrap_or(0);
         let scale = 2_u32.saturating_pow(rounds.min(DOUBLINGS));
@@ -49,13 +50,13 @@ impl Turns {
         let goes_on = self.source.is_some_and(|it| sources.contains(it))
             && copying != Copying::Spent
             && self.still < patience.saturating_mul(scale.min(STILL))
-            && self.reviews < LONGEST.saturating_mul(scale);
+            && self.timeouts < LONGEST.saturating_mul(scale);
         if goes_on {
             return false;
         }
         let later = sources.iter().find(|it| Some(*it) > self.source);
         let ended = self.ended.saturating_add(self.source.is_some().into());
-        *self = Self { source: later.or(sources.iter().next()), reviews: 0, still: 0, ended };
+        *self = Self { source: later.or(sources.iter().next()), timeouts: 0, still: 0, ended };
         true
     }
 }
