@@ -161,6 +161,25 @@ fn rare_reviews_do_not_lengthen_the_turn_of_a_liar() {
 }
 
 #[test]
+fn turns_grow_until_a_distant_source_answers_in_its_own() {
+    for round_trip in 1..16 {
+        let mut copies = Copies::<100, 1>::default();
+        copies.want(Some(OF));
+        let source = Slot::new(1);
+        let mut answers = Vec::new();
+        let ends = |nth| {
+            let now = Instant::ORIGIN.after(TIMEOUT.times(nth));
+            if copies.review(now, TIMEOUT, Members::first(3)).contains(source) {
+                answers.push(nth + round_trip);
+            }
+            let chunk = Chunk { from: source, of: OF, length: 1, offset: 0, bytes: b"a" };
+            answers.contains(&nth) && copies.take(now, chunk).is_some()
+        };
+        assert!((0..200).any(ends), "a round trip of {round_trip} timeouts");
+    }
+}
+
+#[test]
 fn a_member_that_confirms_nothing_gets_ever_fewer_bytes() {
     let mut streams = Streams::NONE;
     let request = Request { from: Slot::new(1), of: OF, position: 0 };

@@ -9,6 +9,8 @@ use crate::id::{Members, Slot};
 const LONGEST: u32 = 16;
 /// It ends after so many reviews without a new byte, or after one if the source has sent nothing. A source pauses before it repeats a chunk.
 const STILL: u32 = 4;
+/// Both counts double with the turns, up to so many reviews. A first chunk that takes longer comes after its turn, and is dropped.
+const LONGEST_STILL: u32 = 16;
 /// Turns double so often. Only short states are fetched in turns, and a liar gets the longer ones too.
 const DOUBLINGS: u32 = 4;
 
@@ -49,7 +51,7 @@ impl Turns {
         let patience = if copying == Copying::NotBegun { 1 } else { STILL };
         let goes_on = self.source.is_some_and(|it| sources.contains(it))
             && copying != Copying::Spent
-            && self.still < patience.saturating_mul(scale.min(STILL))
+            && self.still < patience.saturating_mul(scale).min(LONGEST_STILL)
             && self.timeouts < LONGEST.saturating_mul(scale);
         if goes_on {
             return false;
