@@ -572,7 +572,7 @@ mod without_an_allocator {
         });
     }
 
-    /// The state takes nine frames, and a board keeps no part of it.
+    /// The state takes nine frames.
     #[test]
     fn a_member_fetches_a_state_while_frames_are_lost() {
         on_a_large_stack(|| {

@@ -134,7 +134,7 @@ impl Wiring {
             self.tells_of_lag_at = Instant::ORIGIN;
             return None;
         }
-        // The state of a board is one message.
+        // The state of a board is short, so the others need keep no entries for it.
         if IS_INLINE || now < self.tells_of_lag_at {
             return None;
         }
