@@ -8,6 +8,7 @@ cat >"$folder/lib.rs" <<'RUST'
 pub mod limits;
 pub mod id { pub struct Members; impl Members { pub const MOST: usize = 32; } }
 pub mod machine { pub enum Refused { Full(crate::limits::Limit) } }
+pub mod quorum { pub const fn byzantine(members: usize) -> usize { members } }
 impl std::fmt::Display for machine::Refused { fn fmt(&self, _: &mut std::fmt::Formatter) -> std::fmt::Result { Ok(()) } }
 RUST
 rustc=$(rustc --print sysroot)/bin/rustc
