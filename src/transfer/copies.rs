@@ -84,7 +84,7 @@ enum Asked {
 }
 
 /// The copies of the state that a member lacks. Each has at most `N` bytes. There is room for one of each source, or for only one.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Copies<const N: usize, const ROOM: usize = { MOST.members }> {
     of: Option<Index>,
     sources: Members,
@@ -96,6 +96,22 @@ pub struct Copies<const N: usize, const ROOM: usize = { MOST.members }> {
     /// A source takes a repeated request for a loss. So the reviews become rarer while a round trip outlasts them.
     retry: Option<Retry>,
     turns: Turns,
+}
+
+impl<const N: usize, const ROOM: usize> Default for Copies<N, ROOM> {
+    #[inline(always)] // Otherwise the room for the copies passes through a board's stack.
+    fn default() -> Self {
+        Self {
+            of: None,
+            sources: Members::NONE,
+            by_source: Map::new(),
+            spent: Members::NONE,
+            asked: Asked::Nobody,
+            reviewed_at: Instant::ORIGIN,
+            retry: None,
+            turns: Turns::default(),
+        }
+    }
 }
 
 fn rate_of(bytes: usize, time: Span) -> u64 {
