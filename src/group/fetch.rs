@@ -16,7 +16,8 @@
 //! - If the first member of an attempt answers only after its turn, its own shortest turn becomes twice as long. So a liar's turns double
 //!   at most once for each attempt that it begins, as do those of a correct member that needs more time.
 //!
-//! If the log begins before all that the others still have, the member fetches a certified state.
+//! If the log begins before all that the others still have, the member fetches a certified state. It asks for that between two attempts, and
+//! whenever it repeats the first request of one. Otherwise a liar that lengthens the turns would make the requests for the state ever rarer.
 
 use super::forged::is_too_new;
 use super::outbox::GroupOutbox;
@@ -454,7 +455,12 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
         out: &mut GroupOutbox<'_, Self, X>,
     ) -> Result<(), Refused> {
         match self.fetcher.transfer() {
-            Some(it) if now.mono < it.turn.ends => self.ask(now, it, out),
+            Some(it) if now.mono < it.turn.ends => {
+                self.ask(now, it, out);
+                if !it.has_entries && it.after.index < self.checkpoint().at.entry.index {
+                    self.ask_for_state(out);
+                }
+            }
             Some(it) if it.after.index > it.turn.after => self.end_turn(now, it, out),
             Some(it) => return self.end_silent_turn(now, it, out),
             None => return self.install(now, out),
@@ -494,6 +500,10 @@ impl<S: StateMachine<Command: Command>, H: HashFunction> Group<S, H> {
     ) {
         let timeout = self.election_timeout();
         self.fetching(now).wait_for_state(now, timeout);
+        self.ask_for_state(out);
+    }
+
+    fn ask_for_state<X: Outbox<Output> + ?Sized>(&self, out: &mut GroupOutbox<'_, Self, X>) {
         if self.lacks_state() && !self.is_storing_state() {
             out.out.push(Output::State(*self.checkpoint()));
         }

@@ -179,6 +179,81 @@ fn turns_grow_until_a_distant_source_answers_in_its_own() {
     }
 }
 
+const STATE: [u8; 3_072] = [7; 3_072];
+
+struct ShortState;
+
+impl super::Source for ShortState {
+    fn end_of_piece(&self, start: u64, most: u32) -> Option<u64> {
+        let length = STATE.len() as u64;
+        (start < length).then(|| length.min(start + u64::from(most)))
+    }
+
+    fn bytes(&self, between: core::ops::Range<u64>) -> u64 {
+        between.end.saturating_sub(between.start)
+    }
+}
+
+/// After how many timeouts a board has a state of three chunks, if within 100,000. The first source sends one byte for each request, and the
+/// other two are correct. It reviews the transfer every two timeouts.
+fn fetch_in_turns(seed: u64, round_trip: Span, lost: u64) -> Option<u64> {
+    let rng = &mut Rng::new(seed);
+    let mut copies = Copies::<{ STATE.len() }, 1>::default();
+    let mut streams = [Streams::NONE; 3];
+    let mut flights = BTreeMap::from([((Instant::ORIGIN, 0), Flight::Review)]);
+    let liar = Slot::new(0);
+    copies.want(Some(OF));
+    loop {
+        let ((now, _), flight) = flights.pop_first().unwrap();
+        let timeouts = now.as_micros() / TIMEOUT.as_micros();
+        let arrival = now.after(round_trip.divided(2));
+        match flight {
+            _ if timeouts > 100_000 => return None,
+            Flight::Review => {
+                for source in copies.review(now, TIMEOUT, Members::first(3)).iter() {
+                    let offset = copies.received(source);
+                    if source == liar {
+                        let length = STATE.len();
+                        copies.take(now, Chunk { from: liar, of: OF, length, offset, bytes: b"a" });
+                    } else {
+                        flights.insert((arrival, rng.draw()), Flight::Request(source, offset));
+                    }
+                }
+                flights.insert((now.after(TIMEOUT.times(2)), 0), Flight::Review);
+            }
+            _ if rng.below(1_000) < lost => {}
+            Flight::Request(source, position) => {
+                let request = Request { from: Slot::new(3), of: OF, position: position as u64 };
+                let stream = &mut streams[source.position()];
+                // A board sends one chunk for each request.
+                if let Some(it) = stream.pieces(now, TIMEOUT, request, ShortState).next() {
+                    let [start, end] = [it.start, it.end].map(|it| usize::try_from(it).unwrap());
+                    flights.insert((arrival, rng.draw()), Flight::Chunk(source, start..end));
+                }
+            }
+            Flight::Chunk(from, range) => {
+                let (length, offset) = (STATE.len(), range.start);
+                match copies.take(now, Chunk { from, of: OF, length, offset, bytes: &STATE[range] })
+                {
+                    Some(Next::Ask(next)) => {
+                        flights.insert((arrival, rng.draw()), Flight::Request(from, next));
+                    }
+                    Some(Next::Whole(_)) => return Some(timeouts),
+                    None => {}
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn a_distant_source_ends_its_copy_although_messages_are_lost() {
+    for (round_trip, seed) in (1..=6).flat_map(|it| (0..50).map(move |seed| (it, seed))) {
+        let time = fetch_in_turns(seed, TIMEOUT.times(round_trip), 300);
+        assert!(time.is_some_and(|it| it < 1_000), "{time:?}, {round_trip}, seed {seed}");
+    }
+}
+
 #[test]
 fn a_member_that_confirms_nothing_gets_ever_fewer_bytes() {
     let mut streams = Streams::NONE;

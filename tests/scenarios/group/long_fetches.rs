@@ -2,13 +2,13 @@
 //! of a source's answers sets its rate.
 
 use super::states::{ANN, Size};
-use super::world::{Packet, World};
+use super::world::{Packet, SMALL, World};
 use quorate::codec::Codec;
 use quorate::group::{Fetch, Mode, Segment};
-use quorate::id::Index;
+use quorate::id::{Index, Term};
 use quorate::limits::SERVER;
-use quorate::replica::Body;
-use std::cell::RefCell;
+use quorate::replica::{Body, Entry};
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 /// A request, as its source sees it.
@@ -48,17 +48,23 @@ fn behind_by(commands: u64) -> World<Size> {
     world
 }
 
+/// The head of an answer with one entry.
+fn segment_of_one(request: Fetch, term: Term) -> Segment {
+    let mut segment = Segment::decode(&mut &[0; 64][..]).unwrap();
+    segment.epoch = request.epoch;
+    segment.after = request.after;
+    segment.term = term;
+    segment.count = 1;
+    segment
+}
+
 fn answer(world: &mut World<Size>, source: usize, request: Fetch, reply: Reply) {
     let replica = world.groups[source].replica();
     let log = replica.raft().log();
     let next = request.after.index.next();
     let Some(term) = log.term_at(next) else { return };
     let mut entries: Vec<_> = replica.entries(next, next).cloned().collect();
-    let mut segment = Segment::decode(&mut &[0; 64][..]).unwrap();
-    segment.epoch = request.epoch;
-    segment.after = request.after;
-    segment.term = term;
-    segment.count = 1;
+    let mut segment = segment_of_one(request, term);
     let delay = match reply {
         Reply::True(delay) if log.contains(request.after) => delay,
         Reply::True(_) | Reply::Nothing | Reply::AfterItsTurn => return,
@@ -240,4 +246,42 @@ fn a_late_liar_does_not_stall_a_fetch_from_the_only_source_with_the_entries() {
         let reply = |it: Asked| [faulty, Reply::True(20), Reply::Nothing][it.source - 1];
         assert!(fetch(behind_by(100), 60, reply).is_some());
     }
+}
+
+/// The others have only a state for member 0, and its requests for that are lost. The liar begins each third attempt with one false entry,
+/// so the attempts become ever longer. A minute has 400 election timeouts.
+#[test]
+fn long_attempts_to_fetch_entries_do_not_keep_a_member_from_asking_for_its_state() {
+    let mut world = World::new(SMALL, Size::default).electing();
+    world.is_up[0] = false;
+    while world.groups[1].replica().raft().log().start().index < Index::new(300) {
+        world.submit(1);
+        world.run(5);
+    }
+    world.run(1_000);
+    let requests = Rc::new(RefCell::new(Vec::new()));
+    let caught = Rc::clone(&requests);
+    let requests_for_state = Rc::new(Cell::new(0));
+    let counted = Rc::clone(&requests_for_state);
+    world.passes = Box::new(move |from, to, packet| {
+        match packet {
+            _ if from != 0 || to != 2 => {}
+            Packet::NeedState(_) => counted.set(counted.get() + 1),
+            Packet::Fetch(request) => caught.borrow_mut().push(*request),
+            _ => {}
+        }
+        from != 0
+    });
+    world.is_up[0] = true;
+    world.tell_charter();
+    let held = world.groups[0].replica().raft().log().last().index;
+    for _ in 0..60_000 {
+        world.run(1);
+        for request in requests.take().into_iter().filter(|it| it.after.index <= held) {
+            let entry = Entry { stamp: world.stamp(), body: Body::Due(7) };
+            let segment = segment_of_one(request, request.after.term.next().unwrap());
+            world.deliver(2, 0, Packet::Segment(segment, vec![entry]));
+        }
+    }
+    assert!(requests_for_state.get() > 100, "{requests_for_state:?}");
 }
