@@ -9,6 +9,7 @@ use super::byzantine::Quorums;
 use super::follower::Following;
 use super::leadership::Leadership;
 use super::{Configured, Message, Output, Raft, Role};
+use crate::bounded::apart;
 use crate::event::{Event, Ignored, SteppedDown};
 use crate::id::{EntryId, Members, Slot, Term};
 use crate::machine::Outbox;
@@ -144,7 +145,10 @@ impl Raft {
             self.log.append(self.term, 1);
             let (noop, members) = (self.log.last(), self.log_receivers());
             out.event(Event::Elected { barrier: noop });
-            self.role = Role::Leader(Leadership::new(&self.config, self.now, members, noop.index));
+            apart(|| {
+                self.role =
+                    Role::Leader(Leadership::new(&self.config, self.now, members, noop.index));
+            });
             self.reset_election_timer();
         }
     }

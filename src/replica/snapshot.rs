@@ -6,7 +6,7 @@
 
 use super::raft_outbox::Source;
 use super::{Header, Output, RecoverError, Replica, Sessions, Window};
-use crate::bounded::List;
+use crate::bounded::{List, apart};
 use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, digest};
 use crate::event::Event;
 use crate::hlc::Stamp;
@@ -357,7 +357,7 @@ impl<S: StateMachine> Replica<S> {
         snapshot: Snapshot,
         read: impl FnOnce(&mut dyn Sink) -> Result<(), NoRoom>,
     ) -> Result<(), RecoverError> {
-        let held = self.pending_snapshot.insert(SnapshotBytes::empty(snapshot));
+        let held = apart(|| self.pending_snapshot.insert(SnapshotBytes::empty(snapshot)));
         read(&mut held.bytes).map_err(|NoRoom| RecoverError::Snapshot)?;
         let base = held.is_intact().then(|| held.base().ok()).flatten();
         self.raft.begin_after(base.ok_or(RecoverError::Snapshot)?);
