@@ -72,8 +72,12 @@ impl Raising {
 /// The number that the groups should have. A node with a map may have no replica of the directory, or one that is still receiving its log.
 pub(super) fn of_cluster<S: Service>(node: &Node<State<S>>, view: &View) -> Option<RulesNumber> {
     let of_directory = node.group(DIRECTORY).and_then(|it| it.state().rules_number());
-    let of_groups = of_directory.map(|it| if it == OF_THE_DIRECTORY { OF_A_MAP } else { it });
-    view.membership().and(Some(OF_A_MAP)).max(of_groups)
+    view.membership().and(Some(OF_A_MAP)).max(of_directory.map(of_groups))
+}
+
+/// The number of the other groups, if the directory has this one.
+fn of_groups(of_directory: RulesNumber) -> RulesNumber {
+    if of_directory == OF_THE_DIRECTORY { OF_A_MAP } else { of_directory }
 }
 
 impl<S: Service> Driver<S> {
@@ -116,6 +120,8 @@ impl<S: Service> Driver<S> {
                 it = Agreement::new(Slot::new(0), Policy::Raise).standing(number);
             }
             it.known = it.known.min(OF_A_MAP.into()).max(number);
+        } else if group != DIRECTORY {
+            it.known.rules = of_groups(it.known.rules).max(number.rules);
         }
         [agreement::figures(it, &name), of_version].concat()
     }
