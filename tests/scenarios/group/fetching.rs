@@ -210,9 +210,8 @@ fn a_member_catches_up_although_answers_are_lost_and_a_liar_spoils_each_of_its_t
     assert!(world.groups[0].replica().state() == world.groups[1].replica().state());
 }
 
-/// The member asks all others for a state, and its disk needs two seconds for one.
-#[test]
-fn a_fetched_state_is_stored_once() {
+/// Member 0 is down, and the others have compacted the entries that it lacks.
+pub(super) fn compacted_while_down() -> World<Size> {
     let mut world = World::new(SMALL, Size::default).electing();
     world.is_up[0] = false;
     while world.groups[1].replica().raft().log().start().index < Index::new(300) {
@@ -220,6 +219,13 @@ fn a_fetched_state_is_stored_once() {
         world.run(5);
     }
     world.run(1_000);
+    world
+}
+
+/// The member asks all others for a state, and its disk needs two seconds for one.
+#[test]
+fn a_fetched_state_is_stored_once() {
+    let mut world = compacted_while_down();
     (world.is_up[0], world.store_delay[0], world.stores[0]) = (true, 2_000, 0);
     world.tell_charter();
     world.run(1_900);

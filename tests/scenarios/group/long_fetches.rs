@@ -1,8 +1,9 @@
 //! Fetches that last many turns. Member 0 fetches, and asks members 2, 3 and 1 in this order. Each answer has one entry, so the delay
 //! of a source's answers sets its rate.
 
+use super::fetching::compacted_while_down;
 use super::states::{ANN, Size};
-use super::world::{Packet, SMALL, World};
+use super::world::{Packet, World};
 use quorate::codec::Codec;
 use quorate::group::{Fetch, Mode, Segment};
 use quorate::id::{Index, Term};
@@ -252,13 +253,7 @@ fn a_late_liar_does_not_stall_a_fetch_from_the_only_source_with_the_entries() {
 /// so the attempts become ever longer. A minute has 400 election timeouts.
 #[test]
 fn long_attempts_to_fetch_entries_do_not_keep_a_member_from_asking_for_its_state() {
-    let mut world = World::new(SMALL, Size::default).electing();
-    world.is_up[0] = false;
-    while world.groups[1].replica().raft().log().start().index < Index::new(300) {
-        world.submit(1);
-        world.run(5);
-    }
-    world.run(1_000);
+    let mut world = compacted_while_down();
     let requests = Rc::new(RefCell::new(Vec::new()));
     let caught = Rc::clone(&requests);
     let requests_for_state = Rc::new(Cell::new(0));
