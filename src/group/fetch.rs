@@ -16,8 +16,9 @@
 //! - If the first member of an attempt answers only after its turn, its own shortest turn becomes twice as long. So a liar's turns double
 //!   at most once for each attempt that it begins, as do those of a correct member that needs more time.
 //!
-//! If the log begins before all that the others still have, the member fetches a certified state. It asks for that between two attempts, and
-//! whenever it repeats the first request of one. Otherwise a liar that lengthens the turns would make the requests for the state ever rarer.
+//! If the log begins before all that the others still have, the member fetches a certified state. It asks for the state between two attempts.
+//! It also asks whenever it repeats a request in an attempt that has brought no entries yet. Otherwise a liar that lengthens the turns
+//! would make the requests for the state ever rarer.
 
 use super::forged::is_too_new;
 use super::outbox::GroupOutbox;

@@ -5,7 +5,8 @@
 
 use crate::id::{Members, Slot};
 
-/// A first turn lasts for at most so many timeouts. A count of reviews would be no bound, because a liar can make them ever rarer.
+/// A first turn ends at the first review after so many timeouts. The time between two reviews is rounded down to whole timeouts.
+/// A count of reviews would be no bound, because a liar can make them rarer.
 const LONGEST: u32 = 16;
 /// It ends after so many reviews without a new byte, or after one if the source has sent nothing. A source pauses before it repeats a chunk.
 const STILL: u32 = 4;
