@@ -7,7 +7,7 @@
 //! | part | its job |
 //! |---|---|
 //! | `lines`, `dial`, `names`, `multiplex`, `wires` | opens connections, and lets sessions share them |
-//! | `pool`, `session`, `seats`, `queue` | commands and reads in sessions |
+//! | `pool`, `session`, `seats`, `queue`, `cache` | commands and reads in sessions |
 //! | `signed`, `signers`, `team`, `follower`, `cluster`, `link` | signed requests |
 //! | `conversation` | a connection on which one caller asks one node |
 //! | `port`, `promise` | how a call gets into the machine, and its outcome out of it |
@@ -17,6 +17,7 @@
 //! dropped and its requests have ended.
 
 mod asker;
+mod cache;
 mod cluster;
 mod conversation;
 mod dial;

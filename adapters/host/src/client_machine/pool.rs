@@ -2,9 +2,10 @@
 //!
 //! A request that has a session goes on if its caller drops the future, so the session stays usable. One that still waits has no effect.
 
+use super::cache::prefetch;
 use super::lines::{Event, LineId, Sharing};
 use super::port::{Handle, Port, agent_in};
-use super::promise::{Promise, promise};
+use super::promise::{Promise, promise_with};
 use super::queue::{Queue, Queued, Timeout};
 use super::session::{Ended, Session};
 use super::{Agent, Io};
@@ -124,31 +125,41 @@ impl<S: Service> Sessions<S> {
         self.common.learned.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
-    /// Sends a request, and repeats it until the outcome is known or the time is over. A timeout of its own counts from the call.
+    /// Sends a request, and repeats it until the outcome is known or the time is over. A timeout of its own counts from the call. The
+    /// request begins before the future is polled, so the future holds no copy of it.
     ///
     /// # Errors
     /// [`Failure`].
-    pub async fn ask(
+    pub fn ask(
         &self,
         work: WorkOf<S>,
         accepts: Accepts,
         within: Option<Duration>,
-    ) -> Result<Aged<SaidOf<S>>, Failure> {
-        let (outcome, ended) = promise();
+    ) -> impl Future<Output = Result<Aged<SaidOf<S>>, Failure>> + use<S> {
         let timeout = within.map_or(Timeout::FromTurn(self.setup().within), Timeout::FromCall);
-        let request = Request::<S> { work, accepts, timeout, outcome };
+        let (outcome, ended) = promise_with(Parcel::<S> { work, accepts, timeout });
         let common = Arc::clone(&self.common);
         self.handle.act(move |place, io| {
             place.get_or_insert_with(|| Box::new(Pool::<S>::new(common)));
-            if let Some(pool) = agent_in::<Pool<S>>(place) {
-                pool.take(io, request);
+            outcome.prefetch();
+            if let Some(pool) = agent_in::<Pool<S>>(place)
+                && let Some(Parcel { work, accepts, timeout }) = outcome.take_parcel()
+            {
+                pool.take(io, Request { work, accepts, timeout, outcome });
             }
         });
-        ended.await.unwrap_or(Err(Failure::Unknown { within: timeout.whole() }))
+        async move { ended.await.unwrap_or(Err(Failure::Unknown { within: timeout.whole() })) }
     }
 }
 
-type Outcome<S> = Promise<Result<Aged<SaidOf<S>>, Failure>>;
+type Outcome<S> = Promise<Result<Aged<SaidOf<S>>, Failure>, Parcel<S>>;
+
+/// A request on its way into the machine.
+struct Parcel<S: Service> {
+    work: WorkOf<S>,
+    accepts: Accepts,
+    timeout: Timeout,
+}
 
 struct Request<S: Service> {
     work: WorkOf<S>,
@@ -308,7 +319,11 @@ impl<S: Service> Pool<S> {
         part: usize,
         act: impl FnOnce(&mut Place<S>, &mut Io) -> Ended<S>,
     ) {
-        let Some(Some(place)) = self.places.get_mut(part) else { return };
+        let Some(place) = self.places.get_mut(part) else { return };
+        prefetch(place);
+        let Some(place) = place else { return };
+        place.session.asking.last_node().into_iter().for_each(prefetch);
+        place.running.iter().for_each(|it| it.outcome.prefetch());
         let ended = match catch_unwind(AssertUnwindSafe(|| act(place, io))) {
             Ok(None) => return,
             Ok(ended) => ended,

@@ -123,6 +123,9 @@ impl EventLoop {
     }
 
     /// Runs until all handles are dropped, and their requests have ended.
+    ///
+    /// A step takes one read, and then the callers run. So their sessions are still in the processor's cache when they send the next
+    /// requests. A step for the timer takes all reads, because no request may time out while its reply waits here.
     async fn run(mut self) {
         let mut outputs = Vec::new();
         let mut alarm = pin!(sleep_until(Instant::now()));
@@ -133,10 +136,10 @@ impl EventLoop {
                 alarm.as_mut().reset(self.clock.at(at).into());
                 set_for = deadline;
             }
-            let is_due = deadline.is_some_and(|at| at <= self.clock.mono());
+            let is_due = self.is_due();
             let mut has_rung = false;
             poll_fn(|context| {
-                let has_work = self.collect(context);
+                let has_work = self.collect(context, 1);
                 has_rung = is_due || deadline.is_some() && alarm.as_mut().poll(context).is_ready();
                 if has_work || has_rung { Poll::Ready(()) } else { Poll::Pending }
             })
@@ -144,17 +147,29 @@ impl EventLoop {
             if has_rung || !self.calls.is_empty() {
                 // Other callers add their requests meanwhile, and the connections pass on what has arrived.
                 yield_now().await;
-                poll_fn(|context| Poll::Ready(self.collect(context))).await;
+                let reads = if has_rung || self.is_due() {
+                    READS
+                } else {
+                    usize::from(self.inputs.is_empty())
+                };
+                poll_fn(|context| Poll::Ready(self.collect(context, reads))).await;
             }
             self.machine.step(self.clock.now(), &mut self.inputs, &mut self.calls, &mut outputs);
             outputs.drain(..).for_each(|it| self.perform(it));
+            if !self.from_streams.is_empty() {
+                yield_now().await;
+            }
         }
     }
 
+    fn is_due(&self) -> bool {
+        self.machine.deadline().is_some_and(|at| at <= self.clock.mono())
+    }
+
     /// Returns whether there is a reason for a step.
-    fn collect(&mut self, context: &mut Context<'_>) -> bool {
+    fn collect(&mut self, context: &mut Context<'_>, most_reads: usize) -> bool {
         let mut reads = Vec::new();
-        let _ = self.from_streams.poll_recv_many(context, &mut reads, READS);
+        let _ = self.from_streams.poll_recv_many(context, &mut reads, most_reads);
         self.inputs.extend(reads.into_iter().flatten());
         while let Poll::Ready(Some(ended)) = self.tasks.poll_join_next(context) {
             ended.iter().for_each(|id| drop(self.orders.remove(id)));

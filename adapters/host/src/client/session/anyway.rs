@@ -61,7 +61,7 @@ impl<S: Service> Asking<S> {
             return Next::Done(Err(failure));
         }
         self.alone.1 = self.alone.1.saturating_add(1);
-        self.accepting = Some(Accepting {
+        self.accepting = Some(Box::new(Accepting {
             work: work.clone(),
             began: now.mono,
             is_strict,
@@ -69,7 +69,7 @@ impl<S: Service> Asking<S> {
             hopeless: Members::NONE,
             is_refused: false,
             detour: None,
-        });
+        }));
         let last = self.last_heard();
         let first = match last.filter(|(at, _)| now.mono.since(*at) < LATELY) {
             Some((_, node)) if was_alone => return self.make_detour(now, node, None),
@@ -162,7 +162,7 @@ impl<S: Service> Asking<S> {
 
     /// Records whether a node may still answer the request.
     pub(super) fn note_hope(&mut self, node: u8, has_hope: bool) {
-        if let Some(Accepting { hopeless, .. }) = &mut self.accepting {
+        if let Some(Accepting { hopeless, .. }) = self.accepting.as_deref_mut() {
             let node = Slot::new(node);
             *hopeless = if has_hope { hopeless.without(node) } else { hopeless.with(node) };
         }

@@ -24,7 +24,11 @@ use crate::config::hybrid;
 use crate::wire::protocol::ReplyBody;
 use crate::wire::report::{Listed, Report};
 use quorate::id::{Index, NodeId};
+use quorate::time::{Instant, Span};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// After what time a client asks a node about the members again.
+const REFRESH: Span = Span::secs(5);
 
 /// What clients know of their group: its identity, and the members with their present addresses. Clones share it.
 ///
@@ -45,6 +49,8 @@ struct Knowledge {
     log_end: Option<Index>,
     /// Rises each time that the clients shall ask their nodes again.
     round: u64,
+    /// When a session has last asked about the members, or had an answer.
+    refreshed_at: Instant,
     /// The newest generation of a hybrid group that one of the clients has found proved, and the configuration in it.
     proved: Option<(u32, hybrid::Config)>,
 }
@@ -181,6 +187,21 @@ impl KnownGroup {
 
     pub(super) fn round(&self) -> u64 {
         self.known().round
+    }
+
+    pub(super) fn note_answer(&self, now: Instant) {
+        self.known().refreshed_at = now;
+    }
+
+    /// Whether the caller should ask about the members, because no session has lately. Sessions can have different clocks, so a time in
+    /// the future does not count.
+    pub(super) fn take_refresh(&self, now: Instant) -> bool {
+        let mut known = self.known();
+        let is_due = !(known.refreshed_at..known.refreshed_at.after(REFRESH)).contains(&now);
+        if is_due {
+            known.refreshed_at = now;
+        }
+        is_due
     }
 
     /// The highest entry that a node has said to have.

@@ -37,7 +37,7 @@ use quorate::client::{self, Input, Kind, Outcome, Output, What};
 use quorate::id::{ClientId, GroupId};
 use quorate::rng::Rng;
 use quorate::time::{Instant, Now, Span};
-use quorate::{Machine, replica};
+use quorate::{Machine, Outbox, replica};
 use std::fmt;
 use std::time::Duration;
 
@@ -48,10 +48,26 @@ const BACKOFF: Duration = Duration::from_millis(20);
 
 type InputOf<'a, S> = Input<'a, WorkOf<S>, SaidOf<S>>;
 
+/// The outbox of the machine, which has at most one output in a step.
+struct Single<O>(Option<O>);
+
+impl<O> Outbox<O> for Single<O> {
+    fn is_empty(&self) -> bool {
+        self.0.is_none()
+    }
+
+    fn room(&self) -> usize {
+        self.0.is_none().into()
+    }
+
+    fn push(&mut self, output: O) {
+        self.0 = Some(output);
+    }
+}
+
 /// A client of a group. It has one session and sends one request at a time.
 pub struct Asking<S: Service> {
     machine: client::Client<WorkOf<S>, SaidOf<S>>,
-    outbox: Vec<Output<SaidOf<S>>>,
     numbers: keyed::Numbers,
     /// Seeds the sessions of keys.
     rng: Rng,
@@ -74,12 +90,14 @@ pub struct Asking<S: Service> {
     known: usize,
     /// The node that was asked last, and the number of the attempt.
     asked: (u8, u64),
+    /// Whether a node has failed or refused since the last request began.
+    has_causes: bool,
     /// Why the request was rejected.
     rejection: String,
     /// When the last frame was given to the host, and when its receiver had replied before.
     sent: (Instant, Option<Instant>),
     /// Set if the present request accepts an answer without a quorum.
-    accepting: Option<Accepting<S>>,
+    accepting: Option<Box<Accepting<S>>>,
     /// Whether the leader may answer the present query by its lease.
     is_by_lease: bool,
     /// Whether the present request is a command.
@@ -135,7 +153,6 @@ impl<S: Service> Asking<S> {
             client::Client::new(config).map_err(|error| Failure::Refused(error.to_string()))?;
         Ok(Self {
             machine,
-            outbox: Vec::new(),
             numbers: keyed::Numbers::default(),
             group,
             usual: timeout,
@@ -149,6 +166,7 @@ impl<S: Service> Asking<S> {
             known: known.len(),
             nodes: known,
             asked: (0, 0),
+            has_causes: false,
             rejection: String::new(),
             sent: (Instant::ORIGIN, None),
             accepting: None,
@@ -233,7 +251,9 @@ impl<S: Service> Asking<S> {
         (self.pace.timeouts, self.pace.end) = (0, Instant::ORIGIN);
         (self.accepting, self.age, self.is_by_lease) = (None, None, false);
         (self.was_crowded_out, self.is_command) = (None, matches!(next, Work::Command(_)));
-        self.nodes.iter_mut().for_each(|node| node.why.forget_tls());
+        if std::mem::take(&mut self.has_causes) {
+            self.nodes.iter_mut().for_each(|node| node.why.forget_tls());
+        }
         if Span::from(self.timeout) == Span::ZERO {
             return Err(Failure::Refused("the timeout is zero; give a longer one".to_owned()));
         }
@@ -272,6 +292,10 @@ impl<S: Service> Asking<S> {
             return Next::Hear { node };
         }
         self.pace.hear(&heard);
+        self.has_causes |= !matches!(
+            heard,
+            Heard::Reply(protocol::Reply { body: ReplyBody::Done(_) | ReplyBody::Answer(_), .. })
+        );
         self.note_presence(now, node, &heard);
         match self.accepting {
             Some(_) => self.hear_anyway(now, node, heard),
@@ -312,28 +336,31 @@ impl<S: Service> Asking<S> {
     }
 
     fn step(&mut self, now: Now, input: InputOf<'_, S>) -> Next<SaidOf<S>> {
+        let mut outbox = Single(None);
         // The machine must know a node before it learns that this node leads.
         if self.known < self.nodes.len() {
             self.known = self.nodes.len();
             let count = u8::try_from(self.known).unwrap_or(u8::MAX);
-            let more = self.machine.step(now, Input::Nodes { count }, &mut self.outbox);
+            let more = self.machine.step(now, Input::Nodes { count }, &mut outbox);
             // An output here means that the time for the request is over, whatever was received.
-            if more.is_err() || !self.outbox.is_empty() {
-                return self.next(now, more);
+            if more.is_err() || outbox.0.is_some() {
+                return self.next(now, more.map(|()| outbox.0));
             }
         }
-        let stepped = self.machine.step(now, input, &mut self.outbox);
-        self.next(now, stepped)
+        let stepped = self.machine.step(now, input, &mut outbox);
+        self.next(now, stepped.map(|()| outbox.0))
     }
 
-    fn next(&mut self, now: Now, stepped: Result<(), quorate::Refused>) -> Next<SaidOf<S>> {
-        if let Err(refused) = stepped {
-            return Next::Done(Err(Failure::Refused(refused.to_string())));
-        }
-        match self.outbox.pop() {
-            None => Next::Hear { node: self.asked.0 },
-            Some(Output::Done(outcome)) => Next::Done(self.conclude(outcome)),
-            Some(Output::Send { node, attempt, what }) => {
+    fn next(
+        &mut self,
+        now: Now,
+        stepped: Result<Option<Output<SaidOf<S>>>, quorate::Refused>,
+    ) -> Next<SaidOf<S>> {
+        match stepped {
+            Err(refused) => Next::Done(Err(Failure::Refused(refused.to_string()))),
+            Ok(None) => Next::Hear { node: self.asked.0 },
+            Ok(Some(Output::Done(outcome))) => Next::Done(self.conclude(outcome)),
+            Ok(Some(Output::Send { node, attempt, what })) => {
                 self.asked = (node, attempt);
                 match self.frame(self.numbers.of(attempt), what) {
                     Ok(frame) => self.send(now, node, frame, matches!(what, What::Command { .. })),

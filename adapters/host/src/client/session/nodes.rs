@@ -10,10 +10,8 @@ use crate::wire::diagnostics;
 use crate::wire::protocol::ReplyBody;
 use crate::wire::report::Report;
 use quorate::id::{Members, NodeId};
-use quorate::time::{Instant, Now, Span};
+use quorate::time::{Instant, Now};
 
-/// After what time a client asks a node about the members again.
-const REFRESH: Span = Span::secs(5);
 /// What to do about nodes with another identity.
 pub(super) const START_AGAIN: &str = "if the group was restored or made anew, treat the leases of this client as lost and \
      start it again; otherwise correct the addresses";
@@ -43,8 +41,8 @@ pub(super) struct Node {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Check {
     Due,
-    /// It was last asked then, in this round of the [`KnownGroup`].
-    Passed(Instant, u64),
+    /// It was last asked in this round of the [`KnownGroup`].
+    Passed(u64),
     /// It has another identity.
     Foreign,
     /// It would misread the request.
@@ -96,6 +94,11 @@ impl<S: Service> Asking<S> {
         &self.known_group
     }
 
+    /// What it knows of the node that it has asked last, so that a host can prefetch that.
+    pub(crate) fn last_node(&self) -> Option<&impl Sized> {
+        self.nodes.get(usize::from(self.asked.0))
+    }
+
     /// Records the number of a node that has accepted a new connection of this client.
     #[doc(hidden)]
     pub fn reached(&mut self, node: u8, id: NodeId) {
@@ -139,20 +142,23 @@ impl<S: Service> Asking<S> {
             // The next request may be of the other sort.
             (Ok(_), _) if !misfit.is_none() => Check::Due,
             (Ok(_), passed @ Check::Passed(..)) => passed,
-            (Ok(_), _) => Check::Passed(now.mono, self.round),
+            (Ok(_), _) => Check::Passed(self.round),
         };
+        if admitted.is_ok() {
+            self.known_group.note_answer(now.mono);
+        }
         admitted.map(drop)
     }
 
-    /// Puts the question for the identity in front of a frame, if the node's last answer is old.
+    /// Puts the question for the identity in front of a frame, if the node has not been asked in this round, or the last answer is old.
     pub(super) fn with_question(&mut self, now: Now, node: u8, frame: Vec<u8>) -> Vec<u8> {
         self.round = self.known_group.round();
         let Some(node) = self.nodes.get_mut(usize::from(node)) else { return frame };
-        if let Check::Passed(at, round) = node.check
-            && (now.mono.since(at) >= REFRESH || round != self.round)
+        if let Check::Passed(round) = node.check
+            && (round != self.round || self.known_group.take_refresh(now.mono))
             && let Ok(question) = diagnostics::request_under(diagnostics::IDENTITY, self.group)
         {
-            node.check = Check::Passed(now.mono, self.round);
+            node.check = Check::Passed(self.round);
             return [question, frame].concat();
         }
         frame
@@ -212,6 +218,7 @@ mod tests {
     use crate::wire::protocol::{Reply, Request};
     use quorate::id::GroupId;
     use quorate::lease::{Command, Table};
+    use quorate::time::Span;
     use std::time::Duration;
 
     const GROUP: GroupId = GroupId::new(1);
@@ -283,6 +290,24 @@ mod tests {
             assert_eq!(read(&mut asking, now, (&here, true), (7, node, &next)), Ok(()));
         }
         assert!(asking.addresses().count() < 5, "{asking:?}");
+    }
+
+    #[test]
+    fn one_session_asks_about_the_members_for_all_that_share_its_group() {
+        let known = KnownGroup::default();
+        let mut sessions = [(); 3].map(|()| client().sharing(known.clone()));
+        let start = Now::mono(1);
+        for it in &mut sessions {
+            assert_eq!(read(it, start, ("0", false), (7, 1, "1")), Ok(()));
+        }
+        let mut questions_after = |seconds| {
+            let now = Now { mono: start.mono.after(Span::secs(seconds)), ..start };
+            let frames = sessions.iter_mut().map(|it| it.with_question(now, 0, Vec::new()));
+            frames.filter(|it| !it.is_empty()).count()
+        };
+        assert_eq!([4, 5, 9, 60].map(&mut questions_after), [0, 1, 0, 1]);
+        known.ask_again();
+        assert_eq!([60, 61].map(questions_after), [3, 0]);
     }
 
     #[test]
