@@ -28,6 +28,9 @@ use std::time::{Duration, Instant};
 
 /// How often the files are read, at most.
 const LOOK: Duration = Duration::from_secs(1);
+/// After what time a certificate that is far from its end is checked again. A check takes milliseconds, and only a step of the wall clock
+/// can change its result.
+const RECHECK: Duration = Duration::from_secs(60);
 /// How often the log repeats a warning whose cause lasts.
 const REPEAT: Duration = Duration::from_secs(24 * 3_600);
 
@@ -205,14 +208,15 @@ impl Identity {
         watched.push(Weak::clone(&files));
         drop(watched);
         let mut warning = Warning::default();
-        warning.set(self.files.warning());
+        let mut passed = None;
+        warning.set(self.files.warning(&mut passed));
         self.files.log_expiry();
         let watching = thread::Builder::new().name("certificate".to_owned()).spawn(move || {
             loop {
                 thread::sleep(LOOK);
                 let Some(files) = files.upgrade() else { return };
                 files.look();
-                warning.set(files.warning());
+                warning.set(files.warning(&mut passed));
             }
         });
         if let Err(error) = watching {
@@ -323,13 +327,25 @@ impl Files {
     }
 
     /// What the operator should know about the certificate in use.
-    fn warning(&self) -> Option<String> {
+    fn warning(&self, passed: &mut Option<Passed>) -> Option<String> {
         let loaded = self.loaded();
-        match self.check(&loaded, self.node.get().copied()) {
-            Err(error) => Some(format!("members and clients will refuse this node: {error}")),
-            Ok(()) => loaded.expiry.as_ref().filter(|it| it.is_near()).map(Expiry::to_string),
+        let near_end = loaded.expiry.as_ref().filter(|it| it.is_near());
+        let holds = |it: &Passed| Arc::ptr_eq(&it.loaded, &loaded) && it.at.elapsed() < RECHECK;
+        if near_end.is_none() && passed.as_ref().is_some_and(holds) {
+            return None;
         }
+        if let Err(error) = self.check(&loaded, self.node.get().copied()) {
+            return Some(format!("members and clients will refuse this node: {error}"));
+        }
+        *passed = Some(Passed { loaded: Arc::clone(&loaded), at: Instant::now() });
+        near_end.map(Expiry::to_string)
     }
+}
+
+/// A certificate that has passed its check.
+struct Passed {
+    loaded: Arc<Loaded>,
+    at: Instant,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
