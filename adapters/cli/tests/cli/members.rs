@@ -230,7 +230,8 @@ fn only_for_clients(node: String) -> String {
 #[test]
 fn no_voter_is_replaced_by_a_node_that_the_leader_does_not_reach() {
     let mut group = raft(3).start();
-    await_voters(&group, &[1, 2, 3]);
+    // Until its first commit, a group that founds itself may change its identity.
+    group.await_line(1, "the group has rules 8");
     let new = group.add();
     group.write_file(new, &[]);
     group.set(new, "node", "advertise", only_for_clients(group.address(new)));

@@ -160,8 +160,9 @@ impl AdminRequest {
         match (self.identity, node.identity.filter(|_| node.is_founded)) {
             (Some(known), Some(other)) if known != other => {
                 let node = node.node.node;
+                let address = self.nodes.get(self.place).map_or("", |it| &it.address);
                 Err(Failure::Refused(format!(
-                    "is node {node} of another group with the same number"
+                    "{address} is node {node} of another group with the same number"
                 )))
             }
             (known, other) => {
