@@ -187,9 +187,13 @@ impl Leadership {
         self.peers.get(slot.position()).map_or(Index::ZERO, Progress::acknowledged)
     }
 
+    pub(super) fn restart_heartbeat(&mut self, now: Instant, heartbeat: Span) {
+        self.next_heartbeat = now.after(heartbeat);
+    }
+
     /// Treats every follower as just heard, and the last heartbeat as just sent.
     pub(super) fn restart_waits(&mut self, now: Instant, heartbeat: Span) {
-        self.next_heartbeat = now.after(heartbeat);
+        self.restart_heartbeat(now, heartbeat);
         self.peers.iter_mut().for_each(|peer| (peer.heard, peer.catch_up_began) = (now, now));
     }
 

@@ -78,6 +78,7 @@ mod read;
 mod replication;
 mod room;
 mod sight;
+pub(crate) mod skipping;
 mod snapshot;
 mod step;
 mod timer;

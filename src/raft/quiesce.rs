@@ -83,6 +83,14 @@ impl Raft {
         self.log_receivers().iter().filter(is_late).collect()
     }
 
+    /// The followers without which this leader has quiesced, and that have not answered since.
+    pub(crate) const fn left_behind(&self) -> Members {
+        match &self.role {
+            Role::Leader(leading) if leading.quiesced => leading.late,
+            _ => Members::NONE,
+        }
+    }
+
     /// Whether this input only repeats that a late follower holds the log. If that woke the leader, the next answer would be late again.
     #[cold]
     pub(super) fn take_late_answer(&mut self, input: &Input) -> bool {

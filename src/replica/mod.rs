@@ -339,6 +339,15 @@ impl<S: StateMachine> Replica<S> {
         self.raft.excuse_delay(now);
     }
 
+    pub(crate) fn skip_heartbeat(
+        &mut self,
+        now: Instant,
+        before: Index,
+        skipping: &mut crate::raft::skipping::Skipping,
+    ) {
+        self.raft.skip_heartbeat(now, before, skipping);
+    }
+
     /// Whether a tick would send more entries or chunks now. A board sends few at a time anyway.
     pub(crate) fn take_wish_to_send(&mut self) -> bool {
         !crate::limits::IS_INLINE && self.raft.take_wish_to_send()

@@ -178,10 +178,28 @@ pub fn set_election_timeout<S: StateMachine, H>(
     group.replica.set_election_timeout(now, timeout);
 }
 
+pub use crate::raft::skipping::Skipping;
+
+/// Lets the entries after `before`, which a leader has just sent, stand in for its next heartbeat if they can.
+pub fn skip_heartbeat<S: StateMachine, H>(
+    group: &mut Group<S, H>,
+    now: Instant,
+    before: crate::id::Index,
+    skipping: &mut Skipping,
+) {
+    group.replica.skip_heartbeat(now, before, skipping);
+}
+
 /// The followers that have not answered a leader's newest heartbeat.
 #[must_use]
 pub fn late_followers(raft: &crate::raft::Raft) -> Members {
     raft.late_followers()
+}
+
+/// The followers without which a leader has quiesced, and that have not shown since that they hold its log.
+#[must_use]
+pub const fn left_behind(raft: &crate::raft::Raft) -> Members {
+    raft.left_behind()
 }
 
 /// Whether a member knows no leader, or one that has been silent for too long.

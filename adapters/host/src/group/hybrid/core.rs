@@ -11,6 +11,7 @@ use crate::service::Service;
 use crate::service::sealed::{SEALED, Sealed};
 use crate::signing::LogHash;
 use crate::wire::diagnostics;
+use quorate::__private::wiring::Skipping;
 use quorate::codec::Codec;
 use quorate::group::{
     Charter, Checkpoint, Decree, Fetch, Group, HeldBack, Input, Mode, Output, Segment,
@@ -154,6 +155,10 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
 
     pub(crate) fn excuse_delay(&mut self, now: Now) {
         quorate::__private::wiring::excuse_delay(&mut self.group, now);
+    }
+
+    pub(crate) fn skip_heartbeat(&mut self, now: Instant, before: Index, skipping: &mut Skipping) {
+        quorate::__private::wiring::skip_heartbeat(&mut self.group, now, before, skipping);
     }
 
     pub(crate) fn set_election_timeout(&mut self, now: Instant, timeout: Span) {

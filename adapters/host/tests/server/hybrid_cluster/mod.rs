@@ -15,6 +15,7 @@ mod seats;
 mod signatures;
 mod slow;
 mod survivors;
+mod thrift;
 
 use quorate_host::client::session::Failure;
 use quorate_host::server::Liar;

@@ -154,7 +154,7 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
     /// The members that follow those of this council. None until the council has ended, its last checkpoint is stable, and
     /// this node holds the beginning of the epoch: removed members are not connected to the next council.
     pub(crate) fn next_generation(&self) -> Option<Generation> {
-        let has_ended = self.council.council().has_ended();
+        let has_ended = self.steady.is_none() && self.council.council().has_ended();
         (has_ended && self.has_opening()).then(|| Generation::after(&self.council)).flatten()
     }
 

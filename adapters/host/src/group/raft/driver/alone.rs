@@ -14,8 +14,8 @@ use quorate::id::{EntryId, Index};
 use quorate::replica::Input;
 use quorate::time::{Instant, Now, Span};
 
-/// The last applied entry is saved when none has followed for `REST`, but not more often than `SELDOM`, and at least as often as
-/// `OFTEN`. Writes of the log wait for it.
+/// The last applied entry is saved when none was appended or applied for `REST`, but not more often than `SELDOM`, and at least as
+/// often as `OFTEN`. Writes of the log wait for it.
 const REST: Span = Span::millis(100);
 const SELDOM: Span = Span::millis(500);
 const OFTEN: Span = Span::secs(5);
@@ -38,8 +38,9 @@ pub(super) struct QuorumWatch {
     last: Option<Freshness>,
     /// The last applied entry on the disk, and when this run has saved it.
     saved: (EntryId, Option<Instant>),
-    /// The last applied entry, and since when it is that.
-    applied: (Index, Instant),
+    /// The last applied entry and the last one in the log, and when either has changed.
+    ends: [Index; 2],
+    changed_at: Instant,
 }
 
 impl QuorumWatch {
@@ -53,7 +54,8 @@ impl QuorumWatch {
             lost_at: None,
             last: None,
             saved: (saved, None),
-            applied: (Index::ZERO, Instant::ORIGIN),
+            ends: [Index::ZERO; 2],
+            changed_at: Instant::ORIGIN,
         }
     }
 }
@@ -98,10 +100,11 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         if !alone.saves || applied.index <= alone.saved.0.index {
             return;
         }
-        if alone.applied.0 != applied.index {
-            alone.applied = (applied.index, now);
+        let ends = [applied.index, replica.raft().log().last().index];
+        if std::mem::replace(&mut alone.ends, ends) != ends {
+            alone.changed_at = now;
         }
-        let pause = if now.since(alone.applied.1) >= REST { SELDOM } else { OFTEN };
+        let pause = if now.since(alone.changed_at) >= REST { SELDOM } else { OFTEN };
         if self.leaving.is_some() || alone.saved.1.is_none_or(|at| now.since(at) >= pause) {
             alone.saved = (applied, Some(now));
             self.save_hints(io);

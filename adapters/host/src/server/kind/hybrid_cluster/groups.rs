@@ -38,6 +38,9 @@ const PACE: Span = Span::millis(1);
 const FEW: usize = 4;
 /// The same while many councils have work.
 const LOADED_PACE: Span = Span::millis(4);
+/// While many groups are awake, the pause is as long as a round trip to the other nodes, up to this time. Each group then handles several
+/// answers in one turn. So nodes that are short of processor time save some, and nodes that answer at once lose no time.
+const LONGEST_PACE: Span = Span::millis(8);
 
 /// After a turn in which so many groups have had work, the groups [save messages](Allowance::thrift) for this time.
 const THRIFT: (usize, Span) = (32, Span::millis(100));
@@ -326,10 +329,11 @@ impl Groups {
     }
 
     /// The least time from the beginning of the last turn to that of the next.
-    pub(super) fn pace(&self) -> Span {
+    pub(super) fn pace(&self, round_trip: impl FnOnce() -> Span) -> Span {
         match self.served {
             _ if self.is_loaded() => LOADED_PACE,
             0..=FEW if !self.gate.has_candidates() => Span::ZERO,
+            _ if self.may_overload() => round_trip().clamp(PACE, LONGEST_PACE),
             _ => PACE,
         }
     }

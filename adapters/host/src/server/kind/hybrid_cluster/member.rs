@@ -34,6 +34,7 @@ use crate::wire::protocol::{Ask, Request};
 use crate::wire::report::Report;
 use crate::wire::transfer::Transfer;
 use crate::wire::{diagnostics, frame};
+use quorate::__private::wiring::{Skipping, left_behind};
 use quorate::Machine as _;
 use quorate::codec::Codec;
 use quorate::council::Work;
@@ -61,7 +62,8 @@ pub(super) struct Allowance {
     pub(super) doubt: bool,
     /// To wait for the reports of all members before it proposes.
     pub(super) gather: bool,
-    /// To save messages rather than time: a leader tells a commit with its next entries, and sends half as many heartbeats.
+    /// To save messages rather than time: a leader tells a commit with its next entries, lets entries stand in for heartbeats, and
+    /// sends half as many heartbeats at most.
     pub(super) thrift: bool,
     /// To take so many of the requests that wait.
     pub(super) requests: usize,
@@ -111,12 +113,14 @@ impl<S: Service<Command: Codec>> Recipe for RecipeFor<S> {
             held: SortedMap::new(),
             is_asked: false,
             is_swept: false,
+            has_changed: true,
+            has_swollen: true,
             was_shortened: false,
-            lagging: Members::NONE,
             wishes_from: Some(Instant::ORIGIN),
             may_wish: true,
             silent: Members::NONE,
             slack: Span::ZERO,
+            skipping: Skipping::default(),
         }))
     }
 
@@ -226,10 +230,12 @@ struct ScheduledMember<S: Service<Command: Codec>> {
     /// Whether a client or the council has had a request since it was last awake.
     is_asked: bool,
     is_swept: bool,
+    /// Whether its last turn has committed an entry, or was not steady. Otherwise its state is in no cache, and need not be looked at.
+    has_changed: bool,
+    /// Whether a burst of events or its council's work has left large buffers.
+    has_swollen: bool,
     /// Whether its node has had an epoch end to shorten its log.
     was_shortened: bool,
-    /// The followers that lacked entries when this leader was last awake.
-    lagging: Members,
     /// From when on it may wish an epoch to end. `None` while too many nodes are silent.
     wishes_from: Option<Instant>,
     may_wish: bool,
@@ -237,17 +243,22 @@ struct ScheduledMember<S: Service<Command: Codec>> {
     silent: Members,
     /// For how long its timers may wait.
     slack: Span,
+    skipping: Skipping,
 }
 
 impl<S: Service<Command: Codec>> ScheduledMember<S> {
     /// Frees what a burst has left.
     fn shrink(&mut self) {
         let member = &mut self.served.member;
+        self.has_swollen &= member.steady.is_none();
         self.served.inbox.events.shrink_to_fit();
         member.node.host.network.shrink_to_fit();
         member.node.host.tasks.shrink_to_fit();
         if member.steady.is_some() {
             member.council.shrink();
+        }
+        if member.group().replica().raft().is_quiesced() {
+            member.node.driver.shrink();
         }
     }
 
@@ -345,9 +356,6 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
     fn tick(&mut self) {
         self.is_swept = true;
         self.shrink();
-        if self.raft().is_quiesced() {
-            self.served.member.node.driver.shrink();
-        }
     }
 
     fn shrink_log(&mut self) -> Log {
@@ -488,10 +496,9 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
                 || replica.raft().log().last().index.above(opening.end.entry.index) > LONG_EPOCH
                 || self.was_shortened
         };
-        self.served
-            .member
-            .known_rules()
-            .is_some_and(|it| it.version < rules.version || (rules.exceeds(it) && is_used()))
+        self.served.member.known_rules().is_some_and(|it| {
+            it.version < rules.version || (rules.exceeds(it) && self.has_changed && is_used())
+        })
     }
 
     fn raise_rules(&mut self, now: Now, to: Edition) {
@@ -529,7 +536,7 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
     }
 
     fn transfer(&mut self, now: Now, to: Slot) {
-        if !(self.is_busy() || self.raft().is_quiesced() && self.lagging.contains(to)) {
+        if !(self.is_busy() || left_behind(self.raft()).contains(to)) {
             // After this step the group may want something of its node, which only a whole turn passes on.
             self.served.member.steady = None;
             let node = &mut self.served.member.node;

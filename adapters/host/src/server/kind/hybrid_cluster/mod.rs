@@ -418,7 +418,8 @@ impl Node for HybridClusterNode {
         self.has_news = io.now.mono < self.turn_at;
         if !self.has_news {
             self.turn(io)?;
-            self.turn_at = io.now.mono.after(self.groups.pace());
+            let round_trip = || self.out.round_trips.usual(self.nodes);
+            self.turn_at = io.now.mono.after(self.groups.pace(round_trip));
         }
         let is_done = !self.has_news && !self.is_signing;
         Ok(!(self.must_stop && is_done && self.groups.iter().all(|it| it.1.has_ended())))

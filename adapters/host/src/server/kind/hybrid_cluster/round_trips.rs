@@ -24,7 +24,7 @@ const DECAY: u64 = 16;
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(super) struct Timing {
     pub(super) election_timeout: Span,
-    /// How many times the configured one that is, rounded down.
+    /// How many times the configured one [`ROUND_TRIPS`] take, rounded down.
     pub(super) stretch: u64,
     /// How long the next heartbeat may wait for the answers to the last one.
     pub(super) longest_round: Span,
@@ -52,18 +52,21 @@ pub(super) struct RoundTrips {
     is_slow: bool,
     probed_at: Instant,
     look_at: Instant,
+    /// The last timing of this turn, and for which nodes it is. Most groups have the same.
+    timed: Option<(Members, Timing)>,
 }
 
 impl RoundTrips {
     pub(super) fn new(timeout: Span) -> Self {
         let (peers, silent, is_slow, probed_at, look_at) = Default::default();
-        Self { timeout, peers, silent, is_slow, probed_at, look_at }
+        Self { timeout, peers, silent, is_slow, probed_at, look_at, timed: None }
     }
 
     /// Takes the answer to the probe with this number.
     pub(super) fn hear(&mut self, now: Instant, node: Slot, number: u64) {
         let (sent, it) = (Instant::from_micros(number), self.peers.entry(node).or_default());
         (it.last, it.is_new) = ([it.last[1], now.since(sent)], true);
+        self.timed = None;
         it.awaited_since = (sent < self.probed_at).then(|| sent.after(self.timeout.divided(3)));
     }
 
@@ -88,13 +91,14 @@ impl RoundTrips {
         }
         self.is_slow = self.peers.values().any(|it| it.longest.times(ROUND_TRIPS) > self.timeout);
         self.silent = silent;
+        self.timed = None;
         self.look_at = if looks { now.after(self.timeout.divided(3)) } else { self.look_at };
         self.probed_at = if probes { now } else { self.probed_at };
         probes.then(|| now.as_micros())
     }
 
     /// The timers of a group whose other members are on these nodes.
-    pub(super) fn timing(&self, others: impl FnOnce() -> Members) -> Timing {
+    pub(super) fn timing(&mut self, others: impl FnOnce() -> Members) -> Timing {
         if !self.is_slow {
             return Timing {
                 election_timeout: self.timeout,
@@ -103,16 +107,35 @@ impl RoundTrips {
             };
         }
         let others = others();
-        let wanted = self.of_quorum(others, |it| it.longest).times(ROUND_TRIPS);
-        let election_timeout = wanted.clamp(self.timeout, self.timeout.times(MOST_STRETCH));
+        let known = self.timed.filter(|it| it.0 == others).map(|it| it.1);
+        let timing = known.unwrap_or_else(|| self.stretched(others));
+        self.timed = Some((others, timing));
+        timing
+    }
+
+    fn stretched(&self, others: Members) -> Timing {
+        let longest = self.of_quorum(others, |it| it.longest);
+        let election_timeout = self.timeout_for(longest);
+        let stretch = longest.times(ROUND_TRIPS).as_micros() / self.timeout.as_micros();
         // The followers may not have noticed a single long round trip, and then still expect their heartbeats.
-        let usual = self.of_quorum(others, |it| it.peak.min(it.last[0]).min(it.last[1]));
-        let stretch = election_timeout.as_micros() / self.timeout.as_micros();
+        let expected = self.timeout_for(self.usual(others)).min(election_timeout);
         Timing {
             election_timeout,
-            stretch,
-            longest_round: usual.times(2).min(election_timeout.divided(2)),
+            stretch: stretch.clamp(1, MOST_STRETCH),
+            longest_round: expected.divided(2),
         }
+    }
+
+    /// The election timeout with this round trip. What [`ROUND_TRIPS`] take beyond the configured timeout counts twice. A leader can then
+    /// wait for the next command of a client, which comes after about three round trips, and so need not quiesce and wake in between.
+    fn timeout_for(&self, round_trip: Span) -> Span {
+        let excess = round_trip.times(ROUND_TRIPS).minus(self.timeout);
+        self.timeout.plus(excess.times(2)).min(self.timeout.times(MOST_STRETCH))
+    }
+
+    /// The round trip to a quorum of these nodes, unless only the last one was long.
+    pub(super) fn usual(&self, others: Members) -> Span {
+        self.of_quorum(others, |it| it.peak.min(it.last[0]).min(it.last[1]))
     }
 
     /// The longest recent round trip to a quorum of these nodes. Missing answers do not count, or dead nodes would never seem silent.

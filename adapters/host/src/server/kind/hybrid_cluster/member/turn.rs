@@ -6,7 +6,7 @@ use crate::group::hybrid::GroupHolder as _;
 use crate::group::raft::driver::Event;
 use crate::logging::{Level, Line};
 use crate::service::Service;
-use quorate::__private::wiring::late_followers;
+use quorate::__private::wiring::{late_followers, left_behind};
 use quorate::codec::Codec;
 use quorate::id::{GroupId, Members};
 use quorate::quorum;
@@ -15,6 +15,8 @@ use std::mem::take;
 
 /// A group takes more than its share of requests if more than so many events wait.
 const POSTPONED: usize = 1_024;
+/// The buffers for so many events of a turn are small. A group that quiesces keeps them until the next sweep, because it may wake soon.
+const BURST: usize = 16;
 
 impl<S: Service<Command: Codec>> ScheduledMember<S> {
     pub(super) fn take_turn(
@@ -29,7 +31,8 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
             && silent == self.silent;
         let core = self.served.member.node.driver.core_mut().inner_mut();
         core.set_election_timeout(now.mono, may.timing.election_timeout);
-        let was_quiesced = self.raft().is_quiesced();
+        let last = self.raft().log().last().index;
+        let commit = self.raft().commit();
         if !is_steady {
             self.served.member.council.defer_signing();
             self.hold_wishes(now.mono, silent, may.timing.stretch);
@@ -45,15 +48,22 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
             self.served.member.node.driver.core_mut().inner_mut().excuse_delay(now);
         }
         self.plan_timers(now.mono, may, is_steady);
+        let has_burst = self.served.inbox.events.len() > BURST;
         let later = self.postpone(may.requests);
         let short = is_steady.then(|| self.served.member.steady_turn(now, &mut self.served.inbox));
         let goes_on =
             short.and_then(Result::transpose).unwrap_or_else(|| self.whole_turn(now, may, silent));
         self.served.inbox.events.extend(later);
         let goes_on = goes_on?;
+        if may.thrift && is_steady {
+            let core = self.served.member.node.driver.core_mut().inner_mut();
+            core.skip_heartbeat(now.mono, last, &mut self.skipping);
+        }
+        self.has_changed = !is_steady || self.raft().commit() != commit;
         self.slack = self.slack_of(may, is_steady);
         self.watch(now, silent, may.doubt || self.is_swept || self.is_busy());
-        if !was_quiesced && self.raft().is_quiesced() {
+        self.has_swollen |= has_burst || self.is_busy();
+        if self.has_swollen && self.raft().is_quiesced() {
             self.shrink();
         }
         if let Some(line) =
@@ -78,11 +88,16 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
 
     /// For how long the timers of a leader may wait: to save messages, or for the answers without which it cannot quiesce.
     fn slack_of(&self, may: Allowance, is_steady: bool) -> Span {
-        let (raft, heartbeat) = (self.raft(), self.raft().config().heartbeat);
-        let saved = if may.thrift && is_steady && raft.leads() { heartbeat } else { Span::ZERO };
-        let awaited = may.timing.longest_round.minus(heartbeat);
-        let awaits = || !late_followers(raft).minus(self.silent).is_empty();
-        if awaited > saved && awaits() { awaited } else { saved }
+        let raft = self.raft();
+        let heartbeat = raft.config().heartbeat;
+        let longest = may.timing.longest_round.minus(heartbeat);
+        if may.thrift && is_steady && raft.leads() {
+            longest.max(heartbeat)
+        } else if longest > Span::ZERO && !late_followers(raft).minus(self.silent).is_empty() {
+            longest
+        } else {
+            Span::ZERO
+        }
     }
 
     /// Removes the requests beyond this share.
@@ -125,15 +140,8 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
     /// Wakes a quiesced member that has a reason to doubt its leader, or a leader that may have no quorum (K6). At a sweep, a leader also
     /// tries again to reach the followers that it has left behind.
     fn watch(&mut self, now: Now, silent: Members, may_doubt: bool) {
-        let raft = self.raft();
-        if !raft.is_quiesced() {
-            self.lagging = raft
-                .peers()
-                .filter(|it| it.1.matched < raft.log().last().index)
-                .map(|it| it.0)
-                .collect();
-        }
-        let has_left_behind = take(&mut self.is_swept) && !self.lagging.minus(silent).is_empty();
+        let has_left_behind =
+            take(&mut self.is_swept) && !left_behind(self.raft()).minus(silent).is_empty();
         let (raft, [members, _]) = (self.raft(), self.served.member.group().members());
         let doubts = match raft.leads() {
             true => has_left_behind || silent.shared(members).len() > quorum::liars(members.len()),
