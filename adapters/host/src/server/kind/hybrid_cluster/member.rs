@@ -247,7 +247,7 @@ struct ScheduledMember<S: Service<Command: Codec>> {
 }
 
 impl<S: Service<Command: Codec>> ScheduledMember<S> {
-    /// Frees what a burst has left.
+    /// Frees what a burst or a shortened log has left.
     fn shrink(&mut self) {
         let member = &mut self.served.member;
         self.has_swollen &= member.steady.is_none();
@@ -259,6 +259,7 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
         }
         if member.group().replica().raft().is_quiesced() {
             member.node.driver.shrink();
+            member.node.driver.core_mut().inner_mut().shrink_log();
         }
     }
 
