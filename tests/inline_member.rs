@@ -158,7 +158,8 @@ mod without_an_allocator {
     use quorate::hlc::Stamp;
     use quorate::id::{ClientId, Index, Slot};
     use quorate::limits::ACTORS;
-    use quorate::member::{Bytes, Input, Raft, Start};
+    use quorate::member::client::Input::Ask;
+    use quorate::member::{Bytes, Input, Mode, Raft, Start};
     use quorate::{Position, StateMachine};
     use std::cell::Cell;
 
@@ -273,6 +274,83 @@ mod without_an_allocator {
                 group.run(Span::secs(5));
                 assert!(group.members().all(|it| it.voters().count() == 4));
             }
+        });
+    }
+
+    /// Each command adds nearly as many bytes as the reserve has. A command of 0 removes all.
+    #[derive(Clone)]
+    struct Heap(Blob);
+
+    impl StateMachine for Heap {
+        type Command = u32;
+        type Response = ();
+
+        fn apply(&mut self, _: Position, more: &u32) {
+            self.0.0 = if *more == 0 { 0 } else { self.0.0 + more };
+        }
+
+        fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+            self.0.snapshot(sink)
+        }
+
+        fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+            self.0.restore(bytes)
+        }
+    }
+
+    /// All clients and one host send such commands at once, again and again, with states of many first sizes.
+    fn keeps_a_snapshot_under_concurrent_commands<M: Mode<State = Heap, Keys: SandboxKeys>>() {
+        let step = BOARD.snapshot as u32 / 8 - 48;
+        let request = Request::Normal(step);
+        for first in (0..2 * step).step_by(100) {
+            let config = Sandbox::<M>::config(4).with_limits(Limits { members: 4, ..BOARD });
+            let group = &mut Sandbox::<M>::new(&config, Heap(Blob(first)), 1).unwrap();
+            group.run(Span::secs(2));
+            for _ in 0..8 {
+                // A client whose last command has not ended refuses this.
+                (0..CLIENTS).for_each(|user| _ = group.step_user(user, Ask(&request)));
+                (0..2).for_each(|_| _ = group.propose(1, &step));
+                group.run(Span::secs(1));
+            }
+            let size = group.members().map(|it| it.state().0.0 as usize).max().unwrap();
+            assert!((BOARD.snapshot / 4 * 3..BOARD.snapshot).contains(&size), "{first}: {size}");
+            (0..20).for_each(|_| restart_each_and_run(group));
+            group.users[0] = group.new_user(0).unwrap();
+            assert_eq!(group.ask(0, &Request::Normal(0)), Ok(Outcome::Done(())), "{first}");
+        }
+    }
+
+    fn restart_each_and_run<M: Mode<Keys: SandboxKeys>>(group: &mut Sandbox<M>) {
+        (0..group.hosts.len()).for_each(|at| group.start(at).unwrap());
+        group.run(Span::secs(1));
+    }
+
+    #[test]
+    fn commands_that_are_under_way_together_do_not_pass_the_reserve() {
+        on_a_large_stack(keeps_a_snapshot_under_concurrent_commands::<Raft<Heap>>);
+        on_a_large_stack(keeps_a_snapshot_under_concurrent_commands::<Hybrid<Heap, TestKeys>>);
+    }
+
+    #[test]
+    fn a_hybrid_group_changes_its_members_only_once_its_state_fits_a_snapshot() {
+        on_a_large_stack(|| {
+            type Boards = Sandbox<Hybrid<Blob, TestKeys>>;
+            let config = Boards::config(4).with_limits(Limits { members: 5, ..BOARD });
+            let group = &mut Boards::new(&config, Blob(0), 1).unwrap();
+            group.run(Span::secs(2));
+            assert_eq!(group.ask(0, &Request::Normal(OVERFLOWING)), Ok(Outcome::Done(())));
+            group.run(Span::secs(1));
+            let new = NodeId::new(5);
+            let key = TestKeys::of(5).unwrap().public();
+            let replace = Request::Replace { old: NodeId::new(1), new, key };
+            group.add_host(new, Disk::default()).unwrap();
+            for _ in 0..5 {
+                let outcome = group.ask(CLIENTS - 1, &replace);
+                assert_eq!(outcome, Ok(Outcome::Refused(Refusal::StateTooLarge)));
+            }
+            assert_eq!(group.ask(1, &Request::Normal(0)), Ok(Outcome::Done(())));
+            group.run(Span::secs(1));
+            assert_eq!(group.ask(CLIENTS - 1, &replace), Ok(Outcome::Changed));
         });
     }
 
@@ -648,6 +726,18 @@ mod without_an_allocator {
                     group.crash(other);
                     group.start(other).unwrap();
                 }
+            }
+        });
+    }
+
+    /// The runs of `quorate sim run --machine member --faults limits`. In seed 509 two commands wait between two epochs.
+    #[test]
+    fn seeds_with_a_full_state_keep_the_guarantees() {
+        on_a_large_stack(|| {
+            let limits = quorate::__private::sandbox::Families::named("limits").unwrap();
+            for seed in (0..quorate_sim::__private::few_or_all(0, 100)).chain([509]) {
+                let report = quorate_sim::__private::run_member_with(limits, seed, None, false);
+                assert_eq!(report.violation, None, "seed {seed}");
             }
         });
     }

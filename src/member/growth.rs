@@ -23,7 +23,8 @@ use core::cmp::Ordering;
 const PAUSE: Span = Span::millis(20);
 
 /// A command that is under way is assumed to grow the state by the longest command and so many bytes. In a group for streams
-/// that is [`COMMAND`] while no longer one is under way, or the group would take fewer than a thousand commands at once.
+/// that is [`COMMAND`] while no longer one is under way, or the group would take fewer than a thousand commands at once. On a board it is
+/// at least the whole reserve, which is so small that one short command can fill it.
 const AROUND_COMMAND: usize = 32;
 
 /// What the trials of a member have left.
@@ -105,13 +106,16 @@ impl Context<'_> {
         self.room_for(replica, (client, term), bytes)
     }
 
-    /// Whether the commands that are under way at a leader could use up the reserve.
+    /// Whether one more command and those that are under way could use up the reserve. A command that is alone cannot.
     #[inline]
     pub(super) fn may_overflow_unseen<S: State>(&self, replica: &Replica<Encoded<S>>) -> bool {
-        replica.may_overflow_unseen(self.waiting.held_count(), self.growth_of_each(replica))
+        let held = self.waiting.held_count();
+        let is_alone = held == 0 && replica.applied().entry == replica.raft().log().last();
+        !is_alone
+            && replica.may_overflow_unseen(held.saturating_add(1), self.growth_of_each(replica))
     }
 
-    /// Whether they and so many more could use up half of it. A busy host would otherwise take all room as soon as it is free.
+    /// Whether those and so many more could use up half of it. A busy host would otherwise take all room as soon as it is free.
     #[inline]
     pub(super) fn may_use_half<S: State>(
         &self,
@@ -126,7 +130,9 @@ impl Context<'_> {
     fn growth_of_each<S: State>(&self, replica: &Replica<Encoded<S>>) -> usize {
         let longest = self.own.config.longest_command();
         let are_short = !IS_INLINE && !self.waiting.has_long && replica.leads_and_is_current();
-        (if are_short { longest.min(COMMAND) } else { longest }).saturating_add(AROUND_COMMAND)
+        let command = if are_short { longest.min(COMMAND) } else { longest };
+        let reserve = if IS_INLINE { replica.least_reserve() } else { 0 };
+        command.saturating_add(AROUND_COMMAND).max(reserve)
     }
 
     /// Compares the size of a state after a command with its size before.
@@ -169,13 +175,12 @@ impl Context<'_> {
         bytes: &[u8],
     ) -> bool {
         let replica = mode.replica();
-        let leads = replica.raft().leads();
         // Between two epochs a member holds requests, and may submit them as the next leader.
-        if !leads && mode.room() > 0 {
+        if !replica.raft().leads() && mode.room() > 0 {
             return false;
         }
         let (client, sequence) = match ask {
-            Ask::Open(..) | Ask::Command(..) if leads && self.may_overflow_unseen(replica) => {
+            Ask::Open(..) | Ask::Command(..) if self.may_overflow_unseen(replica) => {
                 self.reply(from, Reply::Busy);
                 return true;
             }

@@ -4,7 +4,8 @@
 //! 1. A snapshot may be as long as the backend allows, so a group goes on compacting its log while its state is
 //!    [too large](Replica::is_too_large). At least an eighth of that length is above the limit.
 //! 2. Meanwhile the host of a leader takes only commands that do not grow the state.
-//! 3. A replica measures its state when the entries since the last measurement may have brought it to the limit, at 1 KiB each.
+//! 3. A replica measures its state when the entries since the last measurement may have brought it to the limit, at 1 KiB each. A board
+//!    measures it after each entry.
 //! 4. No command can remove the responses in sessions, so those have [an allowance](super::responses) of their own.
 //!
 //! One command can still pass the whole reserve, above all on a board. The state then [overflows](Replica::overflows), and the rest of the
@@ -119,9 +120,12 @@ impl<S: StateMachine> Replica<S> {
 
     /// The limit, or less if that would leave no reserve.
     fn most_without_reserve(&self) -> usize {
-        let longest = self.longest_snapshot();
-        let least_reserve = if self.size.reserved.is_some() { longest / 8 } else { 0 };
-        self.state_limit().min(longest.saturating_sub(least_reserve))
+        self.state_limit().min(self.longest_snapshot().saturating_sub(self.least_reserve()))
+    }
+
+    /// The bytes of a snapshot that are above the limit in any case.
+    pub(crate) fn least_reserve(&self) -> usize {
+        if self.size.reserved.is_some() { self.longest_snapshot() / 8 } else { 0 }
     }
 
     /// Whether the state was larger than [its limit](crate::limits::Limits::snapshot) when it was last encoded. The host of a leader
@@ -275,7 +279,8 @@ impl<S: StateMachine> Replica<S> {
             self.size.not_before = self.after_pause(size.unwrap_or(limit));
         } else {
             // Near the limit the measurements cost each entry 4 KiB at most.
-            let entries = (limit.saturating_sub(bytes).max(bytes / 4) / GROWTH).max(1) as u64;
+            let unseen = if IS_INLINE { 0 } else { limit.saturating_sub(bytes).max(bytes / 4) };
+            let entries = (unseen / GROWTH).max(1) as u64;
             self.size.next = self.size.reserved.map_or(NEVER, |_| at.plus(entries));
             self.size.not_before = Instant::ORIGIN;
         }

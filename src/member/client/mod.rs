@@ -187,6 +187,7 @@ pub enum Refusal {
     /// have a program with rules 7, which takes no queries.
     TooNew,
     /// The state is larger than [its limit](Config::with_state_limit), and the command does not [shrink](crate::StateMachine::shrinks_state) it.
+    /// A hybrid group of boards also refuses a change of its members while its state fits no snapshot.
     StateTooLarge,
     /// Too few of the nodes that would be the members of a hybrid group have answered, so the change would stop the group.
     WouldStop,

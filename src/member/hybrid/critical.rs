@@ -247,16 +247,21 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     }
 
     /// Whether the state has room for a client's request. One that the council holds already will be ordered anyway.
+    ///
+    /// A change of the members takes up to three epochs. A board whose state fits no snapshot has few more, and keeps them for a command
+    /// that shrinks the state.
     fn room_for(&self, it: &Checked<K>, cx: &mut Context<'_>) -> Room {
         let replica = self.group.replica();
         let client = it.request.client;
         let Work::Command(decree) = &it.request.work else { return Room::Enough };
+        if !replica.is_too_large() || self.council.has_request(&it.signed) {
+            return Room::Enough;
+        }
         match decree.critical_commands() {
-            [Command::Whole(bytes)]
-                if replica.is_too_large()
-                    && client != OPERATOR
-                    && !self.council.has_request(&it.signed) =>
-            {
+            [Command::Whole(_)] if client == OPERATOR && IS_INLINE && replica.overflows() => {
+                Room::Lacking
+            }
+            [Command::Whole(bytes)] if client != OPERATOR => {
                 cx.room_for(replica, (client, self.group.opening().term()), bytes)
             }
             _ => Room::Enough,
