@@ -106,6 +106,11 @@ impl FollowerReads {
         self.may_be_lost = self.are_waiting();
     }
 
+    /// The same without a new round, if the oldest read has waited so long.
+    pub(super) fn request_again_after(&mut self, now: Instant, wait: Span) {
+        self.may_be_lost |= self.timed_out(now, wait).is_some();
+    }
+
     /// The request to send now: the current one again, or a new one. Reads accepted since do not join the
     /// current request, because it would then wait for a later round each time.
     fn next_request(&mut self) -> Option<u64> {

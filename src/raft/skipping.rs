@@ -1,8 +1,8 @@
 //! Lets new entries stand in for a heartbeat, for a host with hundreds of busy groups.
 //!
 //! A follower restarts its election timer and answers for entries as it does for a heartbeat. But only a heartbeat repairs a loss. So a
-//! leader skips none while a follower lacks earlier entries, and it skips them only for a limited time. Without that limit, a follower
-//! whose request for a read index was lost would never repeat it.
+//! leader skips none while a follower lacks earlier entries. A follower repeats an unanswered request for a read index when entries arrive,
+//! as it does with a new round. The leader skips heartbeats only for a limited time, because followers of an earlier release do not.
 
 use super::leadership::Progress;
 use super::{Raft, Role};
@@ -21,9 +21,14 @@ pub struct Skipping {
 
 impl Raft {
     /// Restarts a leader's heartbeat timer, if it has just sent the entries after `before` to followers that had acknowledged all others.
+    /// A follower that has just received them takes them for a heartbeat.
     pub(crate) fn skip_heartbeat(&mut self, now: Instant, before: Index, skipping: &mut Skipping) {
         let last = self.log.last().index;
         if last <= before {
+            return;
+        }
+        if let Role::Follower(following) = &mut self.role {
+            following.reads.request_again_after(now, self.config.heartbeat);
             return;
         }
         let followers = self.log_receivers();

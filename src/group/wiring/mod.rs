@@ -180,7 +180,7 @@ pub fn set_election_timeout<S: StateMachine, H>(
 
 pub use crate::raft::skipping::Skipping;
 
-/// Lets the entries after `before`, which a leader has just sent, stand in for its next heartbeat if they can.
+/// Lets the entries after `before`, which a member has just sent or received, stand in for a heartbeat if they can.
 pub fn skip_heartbeat<S: StateMachine, H>(
     group: &mut Group<S, H>,
     now: Instant,

@@ -16,6 +16,7 @@ mod signatures;
 mod slow;
 mod survivors;
 mod thrift;
+mod uneven;
 
 use quorate_host::client::session::Failure;
 use quorate_host::server::Liar;

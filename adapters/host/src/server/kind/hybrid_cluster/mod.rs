@@ -192,11 +192,12 @@ impl HybridClusterNode {
                 for (group, carried, bytes) in items(body) {
                     match carried {
                         Carried::Question(number) if group == PROBED => {
-                            let answer = (PROBED, Carried::Answer(number), &[][..]);
+                            let least = self.out.round_trips.least();
+                            let answer = (PROBED, Carried::Answer(number), &least[..]);
                             self.out.send(Members::only(node), answer, false);
                         }
                         Carried::Answer(number) if group == PROBED => {
-                            self.out.round_trips.hear(io.now.mono, node, number);
+                            self.out.round_trips.hear(io.now.mono, node, number, bytes);
                         }
                         Carried::Question(LIVES) => self.tell_lives(node),
                         Carried::Answer(LIVES) => self.hear_lives(node, bytes),

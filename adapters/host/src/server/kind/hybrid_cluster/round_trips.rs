@@ -5,6 +5,9 @@
 //!
 //! A group follows the round trip within which a *quorum* answers. So Byzantine nodes cannot slow its timers by answering late,
 //! as long as at most `f` of its members are Byzantine or down. More could stop the group in any case.
+//!
+//! So the followers of a single distant or slow node keep their usual timeouts. The answer to a probe therefore says which round trip the
+//! timers of its sender follow at least. A leader that pauses to save messages goes by these answers.
 
 use crate::sorted::SortedMap;
 use quorate::id::{GroupId, Members, Slot};
@@ -28,6 +31,8 @@ pub(super) struct Timing {
     pub(super) stretch: u64,
     /// How long the next heartbeat may wait for the answers to the last one.
     pub(super) longest_round: Span,
+    /// How long a leader may be silent without a follower losing patience.
+    pub(super) longest_pause: Span,
 }
 
 /// A node that answers probes.
@@ -41,6 +46,14 @@ struct Peer {
     awaited_since: Option<Instant>,
     /// The peak, or the time for which an answer has been missing.
     longest: Span,
+    /// Its [least round trip](RoundTrips::least). A node of an earlier release tells none.
+    told: Span,
+}
+
+impl Peer {
+    fn usual(&self) -> Span {
+        self.peak.min(self.last[0]).min(self.last[1])
+    }
 }
 
 pub(super) struct RoundTrips {
@@ -63,11 +76,20 @@ impl RoundTrips {
     }
 
     /// Takes the answer to the probe with this number.
-    pub(super) fn hear(&mut self, now: Instant, node: Slot, number: u64) {
+    pub(super) fn hear(&mut self, now: Instant, node: Slot, number: u64, told: &[u8]) {
         let (sent, it) = (Instant::from_micros(number), self.peers.entry(node).or_default());
         (it.last, it.is_new) = ([it.last[1], now.since(sent)], true);
+        it.told = Span::micros(told.first_chunk().map_or(0, |it| u64::from_le_bytes(*it)));
         self.timed = None;
         it.awaited_since = (sent < self.probed_at).then(|| sent.after(self.timeout.divided(3)));
+    }
+
+    /// The answer to a probe: the round trip that every group of this node follows at least. A quorum needs two other nodes or more.
+    pub(super) fn least(&self) -> [u8; 8] {
+        let heard = self.peers.iter().filter(|it| !self.silent.contains(*it.0));
+        let mut all = Vec::from_iter(heard.map(|it| it.1.usual()));
+        all.sort_unstable();
+        all.get(1).map_or(0, |it| it.as_micros()).to_le_bytes()
     }
 
     /// Begins a turn. Returns the number of a probe, if all nodes but the `silent` ones should get one.
@@ -104,6 +126,7 @@ impl RoundTrips {
                 election_timeout: self.timeout,
                 stretch: 1,
                 longest_round: Span::ZERO,
+                longest_pause: Span::ZERO,
             };
         }
         let others = others();
@@ -118,11 +141,14 @@ impl RoundTrips {
         let election_timeout = self.timeout_for(longest);
         let stretch = longest.times(ROUND_TRIPS).as_micros() / self.timeout.as_micros();
         // The followers may not have noticed a single long round trip, and then still expect their heartbeats.
-        let expected = self.timeout_for(self.usual(others)).min(election_timeout);
+        let usual = self.usual(others);
+        let told = |node| self.peers.get(&node).map_or(Span::ZERO, |it| it.told);
+        let shortest = others.minus(self.silent).iter().map(told).fold(usual, Span::min);
         Timing {
             election_timeout,
             stretch: stretch.clamp(1, MOST_STRETCH),
-            longest_round: expected.divided(2),
+            longest_round: usual.times(2).min(election_timeout.divided(2)),
+            longest_pause: self.timeout_for(shortest).divided(2),
         }
     }
 
@@ -135,7 +161,7 @@ impl RoundTrips {
 
     /// The round trip to a quorum of these nodes, unless only the last one was long.
     pub(super) fn usual(&self, others: Members) -> Span {
-        self.of_quorum(others, |it| it.peak.min(it.last[0]).min(it.last[1]))
+        self.of_quorum(others, Peer::usual)
     }
 
     /// The longest recent round trip to a quorum of these nodes. Missing answers do not count, or dead nodes would never seem silent.

@@ -55,7 +55,8 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
             short.and_then(Result::transpose).unwrap_or_else(|| self.whole_turn(now, may, silent));
         self.served.inbox.events.extend(later);
         let goes_on = goes_on?;
-        if may.thrift && is_steady {
+        // A leader may save messages although this node does not.
+        if (may.thrift && is_steady) || !self.raft().leads() {
             let core = self.served.member.node.driver.core_mut().inner_mut();
             core.skip_heartbeat(now.mono, last, &mut self.skipping);
         }
@@ -90,14 +91,11 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
     fn slack_of(&self, may: Allowance, is_steady: bool) -> Span {
         let raft = self.raft();
         let heartbeat = raft.config().heartbeat;
-        let longest = may.timing.longest_round.minus(heartbeat);
-        if may.thrift && is_steady && raft.leads() {
-            longest.max(heartbeat)
-        } else if longest > Span::ZERO && !late_followers(raft).minus(self.silent).is_empty() {
-            longest
-        } else {
-            Span::ZERO
-        }
+        let pause = may.timing.longest_pause.minus(heartbeat).max(heartbeat);
+        let saved = if may.thrift && is_steady && raft.leads() { pause } else { Span::ZERO };
+        let awaited = may.timing.longest_round.minus(heartbeat);
+        let awaits = || !late_followers(raft).minus(self.silent).is_empty();
+        if awaited > saved && awaits() { awaited } else { saved }
     }
 
     /// Removes the requests beyond this share.
