@@ -158,8 +158,7 @@ mod without_an_allocator {
     use quorate::hlc::Stamp;
     use quorate::id::{ClientId, Index, Slot};
     use quorate::limits::ACTORS;
-    use quorate::member::client::Input::Ask;
-    use quorate::member::{Bytes, Input, Mode, Raft, Start};
+    use quorate::member::{Bytes, Input, Raft, Start};
     use quorate::{Position, StateMachine};
     use std::cell::Cell;
 
@@ -260,8 +259,7 @@ mod without_an_allocator {
     #[test]
     fn a_node_that_joins_leaves_room_to_shrink_a_state_that_fits_no_snapshot() {
         on_a_large_stack(|| {
-            // So near the limit, members measure the state after each entry.
-            let large = std::iter::repeat(OVERFLOWING / 4 * 3);
+            let large = std::iter::repeat(OVERFLOWING / 2);
             let overflowed = |before| resized(16, large.clone().take(before).chain([OVERFLOWING]));
             let has_room = |before: &usize| is_emptied_by_a_new_client(&mut overflowed(*before));
             let places = Vec::from_iter((4..12).filter(has_room));
@@ -275,60 +273,6 @@ mod without_an_allocator {
                 assert!(group.members().all(|it| it.voters().count() == 4));
             }
         });
-    }
-
-    /// Each command adds nearly as many bytes as the reserve has. A command of 0 removes all.
-    #[derive(Clone)]
-    struct Heap(Blob);
-
-    impl StateMachine for Heap {
-        type Command = u32;
-        type Response = ();
-
-        fn apply(&mut self, _: Position, more: &u32) {
-            self.0.0 = if *more == 0 { 0 } else { self.0.0 + more };
-        }
-
-        fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-            self.0.snapshot(sink)
-        }
-
-        fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
-            self.0.restore(bytes)
-        }
-    }
-
-    /// All clients and one host send such commands at once, again and again, with states of many first sizes.
-    fn keeps_a_snapshot_under_concurrent_commands<M: Mode<State = Heap, Keys: SandboxKeys>>() {
-        let step = BOARD.snapshot as u32 / 8 - 48;
-        let request = Request::Normal(step);
-        for first in (0..2 * step).step_by(100) {
-            let config = Sandbox::<M>::config(4).with_limits(Limits { members: 4, ..BOARD });
-            let group = &mut Sandbox::<M>::new(&config, Heap(Blob(first)), 1).unwrap();
-            group.run(Span::secs(2));
-            for _ in 0..8 {
-                // A client whose last command has not ended refuses this.
-                (0..CLIENTS).for_each(|user| _ = group.step_user(user, Ask(&request)));
-                (0..2).for_each(|_| _ = group.propose(1, &step));
-                group.run(Span::secs(1));
-            }
-            let size = group.members().map(|it| it.state().0.0 as usize).max().unwrap();
-            assert!((BOARD.snapshot / 4 * 3..BOARD.snapshot).contains(&size), "{first}: {size}");
-            (0..20).for_each(|_| restart_each_and_run(group));
-            group.users[0] = group.new_user(0).unwrap();
-            assert_eq!(group.ask(0, &Request::Normal(0)), Ok(Outcome::Done(())), "{first}");
-        }
-    }
-
-    fn restart_each_and_run<M: Mode<Keys: SandboxKeys>>(group: &mut Sandbox<M>) {
-        (0..group.hosts.len()).for_each(|at| group.start(at).unwrap());
-        group.run(Span::secs(1));
-    }
-
-    #[test]
-    fn commands_that_are_under_way_together_do_not_pass_the_reserve() {
-        on_a_large_stack(keeps_a_snapshot_under_concurrent_commands::<Raft<Heap>>);
-        on_a_large_stack(keeps_a_snapshot_under_concurrent_commands::<Hybrid<Heap, TestKeys>>);
     }
 
     #[test]

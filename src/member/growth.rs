@@ -41,6 +41,18 @@ impl Trials {
     }
 }
 
+/// Who gets the next entry while the reserve has room for one command only. A host offers its next proposal in the step that frees the room,
+/// so clients would never find any.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) enum Precedence {
+    /// The last entry was a client's.
+    #[default]
+    Proposers,
+    Anybody,
+    /// A client was told to wait for a proposal. It may never return, so it has precedence only until then.
+    Clients(Instant),
+}
+
 /// Whether the log may get a command.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Room {
@@ -126,6 +138,28 @@ impl Context<'_> {
         replica.may_overflow_unseen(self.waiting.held_count().saturating_add(more), each)
     }
 
+    /// Whether the log may get a proposal, or must wait for a client.
+    pub(super) fn gives_turn_to_proposer(&mut self) -> bool {
+        if matches!(self.waiting.precedence, Precedence::Clients(until) if self.now.mono < until) {
+            return false;
+        }
+        self.waiting.precedence = Precedence::Anybody;
+        true
+    }
+
+    /// Whether a client must wait for the commands that are under way.
+    #[inline]
+    fn defers_client<S: State>(&mut self, replica: &Replica<Encoded<S>>) -> bool {
+        let must_wait = self.may_overflow_unseen(replica);
+        if !must_wait {
+            self.waiting.precedence = Precedence::Proposers;
+        } else if self.waiting.precedence == Precedence::Anybody {
+            let patience = replica.raft().config().election_timeout.times(2);
+            self.waiting.precedence = Precedence::Clients(self.now.mono.after(patience));
+        }
+        must_wait
+    }
+
     #[inline]
     fn growth_of_each<S: State>(&self, replica: &Replica<Encoded<S>>) -> usize {
         let longest = self.own.config.longest_command();
@@ -135,7 +169,7 @@ impl Context<'_> {
         command.saturating_add(AROUND_COMMAND).max(reserve)
     }
 
-    /// Compares the size of a state after a command with its size before.
+    /// Compares the size of a state after a command with its size before. A response for which no snapshot has room counts as growth.
     #[inline(never)]
     fn try_out<S: State>(
         &mut self,
@@ -149,7 +183,7 @@ impl Context<'_> {
         let mut saved = List::<u8, LONGEST_SNAPSHOT>::new();
         let is_saved = state.snapshot(&mut saved).is_ok();
         let mut clone = state.clone();
-        clone.apply_for(client, at, command);
+        let response = Count::of(&clone.apply_for(client, at, command));
         let after = size_of_state(&clone);
         // If the state has changed, the clone shares its memory. Restoring the clone then restores the state too.
         if is_saved && checksum_of(state) != checksum && clone.restore(&saved).is_ok() {
@@ -160,7 +194,9 @@ impl Context<'_> {
             next_at: self.now.mono.after(PAUSE.times(mebibytes as u64)),
             has_spoiled_state: checksum_of(state) != checksum,
         };
-        if self.waiting.trials.has_spoiled_state {
+        if self.waiting.trials.has_spoiled_state
+            || (after == before && !replica.has_room_for(response))
+        {
             return Ordering::Greater;
         }
         after.cmp(&before)
@@ -180,7 +216,7 @@ impl Context<'_> {
             return false;
         }
         let (client, sequence) = match ask {
-            Ask::Open(..) | Ask::Command(..) if self.may_overflow_unseen(replica) => {
+            Ask::Open(..) | Ask::Command(..) if self.defers_client(replica) => {
                 self.reply(from, Reply::Busy);
                 return true;
             }

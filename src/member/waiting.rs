@@ -8,7 +8,7 @@
 //! The [proposals](super::proposals) of members wait in the same queue. Clients, followers and the leader's own host each have a share of it.
 
 use super::encoded::{Command, Encoded};
-use super::growth::Trials;
+use super::growth::{Precedence, Trials};
 use super::mode::Context;
 use super::proposals::Heard;
 use super::reads::Reads;
@@ -63,6 +63,7 @@ pub(super) struct Waiting {
     #[cfg(feature = "alloc")]
     pub(super) backup: Option<super::backup::Asked>,
     pub(super) trials: Trials,
+    pub(super) precedence: Precedence,
     pub(super) wall_clock: WallClockWatch,
 }
 

@@ -320,6 +320,10 @@ impl<R: Codec> Sessions<R> {
         self.table.get(&client)
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.table.len()
+    }
+
     pub(super) fn clients(&self) -> impl Iterator<Item = ClientId> {
         self.table.iter().map(|it| *it.0)
     }

@@ -7,6 +7,7 @@
 //! 3. A replica measures its state when the entries since the last measurement may have brought it to the limit, at 1 KiB each. A board
 //!    measures it after each entry.
 //! 4. No command can remove the responses in sessions, so those have [an allowance](super::responses) of their own.
+//! 5. Sessions open and nodes join while the state is too large. So a board also keeps the room for those that may still come.
 //!
 //! One command can still pass the whole reserve, above all on a board. The state then [overflows](Replica::overflows), and the rest of the
 //! log is kept for commands that shrink it. If the log fills up first, a program with room for longer snapshots lets the group go on.
@@ -32,6 +33,10 @@ pub(super) const SMALL: usize = 1 << 20;
 const LONGEST_PAUSE: usize = 20;
 /// By how many bytes an entry is assumed to grow the state at most.
 const GROWTH: usize = 1 << 10;
+/// The bytes of a session without its response.
+const SESSION: usize = 25;
+/// The most bytes of a member in the roster. The members of a hybrid group are not there.
+pub(crate) const MEMBER_IN_ROSTER: usize = 49;
 const NEVER: Index = Index::new(u64::MAX);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -52,7 +57,7 @@ pub(super) struct Size {
     level: Level,
     /// Whether the host was last told that the state is too large.
     is_reported: bool,
-    /// By how many bytes a snapshot could have been longer.
+    /// By how many bytes commands could have made a snapshot longer.
     room: u32,
     /// The state is measured again when this entry is applied, but not before that time.
     next: Index,
@@ -85,8 +90,9 @@ impl Size {
 impl<S: StateMachine> Replica<S> {
     /// The same replica, which goes on compacting its log while its state is [too large](Self::is_too_large). Its snapshots may have
     /// [`SNAPSHOT_RESERVE`](crate::limits::SNAPSHOT_RESERVE) times the highest limit of the backend, so the group still has room for the
-    /// commands that shrink the state. Without an allocator, a state is too large from seven eighths of that limit on. Snapshots leave the
-    /// oldest responses out when those take a quarter of the limit. Call this after recovery, for all members of a group.
+    /// commands that shrink the state. Without an allocator, a state is too large from seven eighths of that limit on, less 25 bytes for each
+    /// session and 49 for each member that may still come. Snapshots leave the oldest responses out when those take a quarter of the limit.
+    /// Call this after recovery, for all members of a group.
     #[must_use]
     pub fn with_reserve(mut self) -> Self {
         self.keep_reserve();
@@ -120,7 +126,24 @@ impl<S: StateMachine> Replica<S> {
 
     /// The limit, or less if that would leave no reserve.
     fn most_without_reserve(&self) -> usize {
-        self.state_limit().min(self.longest_snapshot().saturating_sub(self.least_reserve()))
+        self.state_limit().min(self.most_for_commands().saturating_sub(self.least_reserve()))
+    }
+
+    /// The most bytes of a snapshot, without those for the sessions and members that may still come.
+    fn most_for_commands(&self) -> usize {
+        let limits = &self.raft.config().limits;
+        if !IS_INLINE || self.size.reserved.is_none() {
+            return limits.snapshot;
+        }
+        let sessions = limits.sessions.saturating_sub(self.sessions.len()).saturating_mul(SESSION);
+        let slots = if self.raft.has_liars() { 0 } else { limits.members };
+        let members = slots.saturating_sub(self.roster.len()).saturating_mul(MEMBER_IN_ROSTER);
+        limits.snapshot.saturating_sub(sessions).saturating_sub(members)
+    }
+
+    /// Whether a snapshot has room for so many bytes more.
+    pub(crate) fn has_room_for(&self, bytes: usize) -> bool {
+        bytes <= self.size.room as usize
     }
 
     /// The bytes of a snapshot that are above the limit in any case.
@@ -271,9 +294,9 @@ impl<S: StateMachine> Replica<S> {
             Some(it) if it >= (limit / 5).saturating_mul(4) => Level::Large,
             Some(_) => Level::Low,
         };
-        let longest = self.longest_snapshot();
-        let bytes = size.unwrap_or(longest);
-        self.size.room = longest.saturating_sub(bytes).try_into().unwrap_or(u32::MAX);
+        let bytes = size.unwrap_or_else(|| self.longest_snapshot());
+        let room = self.most_for_commands().saturating_sub(bytes);
+        self.size.room = room.try_into().unwrap_or(u32::MAX);
         if self.is_too_large() {
             self.size.next = at.next();
             self.size.not_before = self.after_pause(size.unwrap_or(limit));

@@ -112,11 +112,12 @@ pub(super) fn take(
     cx: &mut Context<'_>,
 ) -> bool {
     let replica = mode.replica();
-    if (!is_checked || cx.waiting.has_long)
-        && cx.may_use_half(replica, 0)
-        && (sequence > offer.oldest || cx.may_overflow_unseen(replica))
-    {
-        return false;
+    if !is_checked || cx.waiting.has_long {
+        let lacks_room = cx.may_use_half(replica, 0)
+            && (sequence > offer.oldest || cx.may_overflow_unseen(replica));
+        if lacks_room || !cx.gives_turn_to_proposer() {
+            return false;
+        }
     }
     if replica.is_too_large() {
         let bytes = command.as_deref().unwrap_or_default();

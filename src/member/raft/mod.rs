@@ -335,7 +335,7 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
     const NUMBER: u8 = 1;
 
     const CAPACITIES: u64 = 0;
-    const MEMBER_IN_SNAPSHOT: usize = 49;
+    const MEMBER_IN_SNAPSHOT: usize = crate::replica::MEMBER_IN_ROSTER;
     type Seed = recovery::Seed;
     type Message = List<u8, RAFT_MESSAGE>;
 

@@ -154,6 +154,10 @@ impl Roster {
         Self { members: Map::new(), changed: Index::ZERO }
     }
 
+    pub(crate) fn len(&self) -> usize {
+        self.members.len()
+    }
+
     /// The members with their slots, in order of the slots.
     pub fn members(&self) -> impl Iterator<Item = (Slot, &Member)> {
         self.members.iter().map(|(slot, member)| (*slot, member))

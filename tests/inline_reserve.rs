@@ -1,0 +1,239 @@
+//! The reserve of a board's snapshot, while no command adds more than an eighth of it.
+//!
+//! `QUORATE_PROPOSALS=4 cargo test -p quorate-tests --no-default-features --features heapless --test inline_reserve`
+#![cfg(not(feature = "alloc"))]
+
+use quorate::__private::sandbox::{CLIENTS, Disk, Sandbox, SandboxKeys, TestKeys};
+use quorate::codec::{Codec, Malformed, NoRoom, Sink};
+use quorate::id::NodeId;
+use quorate::limits::{BOARD, Limits, PROPOSALS};
+use quorate::member::client::{Input::Ask, Outcome, Refusal, Request};
+use quorate::member::{Hybrid, Mode, Raft};
+use quorate::{Position, StateMachine, time::Span};
+
+/// So many bytes.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+struct Filler(u16);
+
+impl Codec for Filler {
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        self.0.encode(sink)?;
+        sink.put(&vec![7; self.0.into()])
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        let length = u16::decode(bytes)?;
+        *bytes = bytes.get(length.into()..).ok_or(Malformed)?;
+        Ok(Self(length))
+    }
+}
+
+/// A command adds so many bytes, and has a response of so many.
+#[derive(Clone)]
+struct Heap(u32);
+
+type Command = (u32, u16);
+const CLEAR: Command = (u32::MAX, 0);
+const NOTHING: Command = (0, 0);
+const DONE: Outcome<Filler> = Outcome::Done(Filler(0));
+/// The reserve, less a session.
+const STEP: u32 = BOARD.snapshot as u32 / 8 - 48;
+
+impl StateMachine for Heap {
+    type Command = Command;
+    type Response = Filler;
+
+    fn apply(&mut self, _: Position, command: &Command) -> Filler {
+        self.0 = if *command == CLEAR { 0 } else { self.0 + command.0 };
+        Filler(command.1)
+    }
+
+    fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        sink.put(&vec![7; self.0 as usize])
+    }
+
+    fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+        self.0 = bytes.len() as u32;
+        Ok(())
+    }
+}
+
+trait Board: Mode<State = Heap, Keys: SandboxKeys> {}
+impl<M: Mode<State = Heap, Keys: SandboxKeys>> Board for M {}
+type R = Raft<Heap>;
+type H = Hybrid<Heap, TestKeys>;
+
+fn on_a_large_stack(test: fn()) {
+    std::thread::Builder::new().stack_size(64 << 20).spawn(test).unwrap().join().unwrap();
+}
+
+fn founded<M: Board>(first: u32) -> Sandbox<M> {
+    let config = Sandbox::<M>::config(4).with_limits(Limits { members: 5, ..BOARD });
+    let mut group = Sandbox::<M>::new(&config, Heap(0), 1).unwrap();
+    group.run(Span::secs(2));
+    while size(&group) < first {
+        let more = STEP.min(first - size(&group));
+        assert_eq!(ask(&mut group, 0, (more, 0)), DONE);
+        group.run(Span::millis(200));
+    }
+    group
+}
+
+fn ask<M: Board>(group: &mut Sandbox<M>, user: usize, command: Command) -> Outcome<Filler> {
+    group.ask(user, &Request::Normal(command)).unwrap()
+}
+
+fn ask_anew<M: Board>(group: &mut Sandbox<M>, command: Command) -> Outcome<Filler> {
+    group.users[1] = group.new_user(1).unwrap();
+    ask(group, 1, command)
+}
+
+fn size<M: Board>(group: &Sandbox<M>) -> u32 {
+    group.members().map(|it| it.state().0).max().unwrap()
+}
+
+fn leader<M: Board>(group: &Sandbox<M>) -> Option<usize> {
+    group.hosts.iter().position(|it| it.member.as_ref().and_then(|m| m.leader()) == Some(it.node))
+}
+
+/// The largest state that still takes a command that grows it.
+fn at_the_limit<M: Board>() -> u32 {
+    let group = &mut founded::<M>(2_400);
+    while ask(group, 0, (4, 0)) == DONE {}
+    size(group) - 4
+}
+
+/// A group refuses a command that changes nothing only while its state fits no snapshot.
+fn overflows<M: Board>(group: &mut Sandbox<M>) -> bool {
+    ask(group, 0, NOTHING) == Outcome::Refused(Refusal::StateTooLarge)
+}
+
+fn restart_often<M: Mode<Keys: SandboxKeys>>(group: &mut Sandbox<M>) {
+    for _ in 0..BOARD.entries {
+        (0..group.hosts.len()).for_each(|at| group.start(at).unwrap());
+        group.run(Span::secs(1));
+    }
+}
+
+#[track_caller]
+fn assert_fits_and_goes_on<M: Board>(group: &mut Sandbox<M>) {
+    let overflows = overflows(group);
+    restart_often(group);
+    assert_eq!((overflows, ask_anew(group, CLEAR)), (false, DONE), "(overflows, emptied)");
+}
+
+/// A group whose last command has passed the limit by nearly so many bytes.
+fn above_the_limit<M: Board>(step: u32) -> Sandbox<M> {
+    let mut group = founded::<M>(at_the_limit::<M>());
+    assert_eq!(ask(&mut group, 0, (step, 0)), DONE);
+    assert!(!overflows(&mut group));
+    group
+}
+
+#[test]
+fn a_state_above_the_limit_outlasts_many_restarts() {
+    on_a_large_stack(|| assert_fits_and_goes_on(&mut above_the_limit::<R>(STEP)));
+    on_a_large_stack(|| assert_fits_and_goes_on(&mut above_the_limit::<H>(STEP)));
+}
+
+/// Four clients, one after the other, send a command that changes nothing and has a response of 120 bytes.
+fn read<M: Board>() {
+    let group = &mut above_the_limit::<M>(100);
+    (0..4).for_each(|_| _ = ask_anew(group, (0, 120)));
+    assert_fits_and_goes_on(group);
+}
+
+#[test]
+fn responses_do_not_pass_the_reserve_of_a_raft_group() {
+    on_a_large_stack(read::<R>);
+}
+
+#[test]
+fn responses_do_not_pass_the_reserve_of_a_hybrid_group() {
+    on_a_large_stack(read::<H>);
+}
+
+fn refuse_new_clients<M: Board>() {
+    let group = &mut above_the_limit::<M>(STEP);
+    for _ in 0..6 {
+        assert_eq!(ask_anew(group, (1, 0)), Outcome::Refused(Refusal::StateTooLarge));
+    }
+    assert_fits_and_goes_on(group);
+}
+
+#[test]
+fn sessions_of_refused_clients_do_not_pass_the_reserve_of_a_raft_group() {
+    on_a_large_stack(refuse_new_clients::<R>);
+}
+
+#[test]
+fn sessions_of_refused_clients_do_not_pass_the_reserve_of_a_hybrid_group() {
+    on_a_large_stack(refuse_new_clients::<H>);
+}
+
+#[test]
+fn a_node_that_joins_does_not_pass_the_reserve() {
+    on_a_large_stack(|| {
+        let group = &mut above_the_limit::<R>(STEP + 24);
+        group.add_host(NodeId::new(5), Disk::default()).unwrap();
+        group.run(Span::secs(5));
+        assert_fits_and_goes_on(group);
+    });
+}
+
+/// All clients and one host send commands at once, again and again, with states of many first sizes.
+fn send_together<M: Board>() {
+    let request = Request::Normal((STEP, 0));
+    for first in (0..2 * STEP).step_by(100) {
+        let group = &mut founded::<M>(first);
+        for _ in 0..8 {
+            // A client whose last command has not ended refuses this.
+            (0..CLIENTS).for_each(|user| _ = group.step_user(user, Ask(&request)));
+            (0..2).for_each(|_| _ = group.propose(1, &(STEP, 0)));
+            group.run(Span::secs(1));
+        }
+        assert!(size(group) as usize > BOARD.snapshot / 8 * 5, "{first}: {}", size(group));
+        group.users[0] = group.new_user(0).unwrap();
+        assert_fits_and_goes_on(group);
+    }
+}
+
+#[test]
+fn commands_that_are_under_way_together_do_not_pass_the_reserve() {
+    on_a_large_stack(send_together::<R>);
+    on_a_large_stack(send_together::<H>);
+}
+
+/// How a client's command ends while the leader's host proposes all the time.
+fn beside_a_busy_host<M: Board>(first: u32, command: Command) -> Vec<Outcome<Filler>> {
+    assert_ne!(PROPOSALS, 0, "build this with `QUORATE_PROPOSALS=4`");
+    let group = &mut founded::<M>(first);
+    let leader = leader(group).unwrap();
+    group.hosts.iter_mut().for_each(|it| it.sync_time = Span::millis(1));
+    let go_on = |group: &mut Sandbox<M>| {
+        _ = group.propose(leader, &NOTHING);
+        group.advance(group.now.mono.after(Span::millis(5)));
+    };
+    (0..500).for_each(|_| go_on(group));
+    Vec::from_iter((0..2).map(|_| {
+        group.step_user(0, Ask(&Request::Normal(command))).unwrap();
+        while group.users[0].outcome.is_none() {
+            go_on(group);
+        }
+        group.users[0].outcome.take().unwrap()
+    }))
+}
+
+#[test]
+fn a_busy_host_leaves_room_for_a_client_far_below_the_limit() {
+    on_a_large_stack(|| assert_eq!(beside_a_busy_host::<R>(2_400, NOTHING), [DONE; 2]));
+}
+
+#[test]
+fn a_busy_host_leaves_room_for_a_command_that_shrinks_the_state() {
+    fn shrink<M: Board>() {
+        assert_eq!(beside_a_busy_host::<M>(at_the_limit::<M>() + 4, CLEAR), [DONE; 2]);
+    }
+    on_a_large_stack(shrink::<R>);
+    on_a_large_stack(shrink::<H>);
+}
