@@ -3,7 +3,7 @@
 //! `QUORATE_PROPOSALS=4 cargo test -p quorate-tests --no-default-features --features heapless --test inline_reserve`
 #![cfg(not(feature = "alloc"))]
 
-use quorate::__private::sandbox::{CLIENTS, Disk, Sandbox, SandboxKeys, TestKeys};
+use quorate::__private::sandbox::{CLIENTS, Disk, Note, Sandbox, SandboxKeys, TestKeys};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::id::NodeId;
 use quorate::limits::{BOARD, Limits, PROPOSALS};
@@ -34,6 +34,8 @@ struct Heap(u32);
 
 type Command = (u32, u16);
 const CLEAR: Command = (u32::MAX, 0);
+/// Adding this removes one byte.
+const TAKE: u32 = u32::MAX;
 const NOTHING: Command = (0, 0);
 const DONE: Outcome<Filler> = Outcome::Done(Filler(0));
 /// The reserve, less a session.
@@ -44,7 +46,7 @@ impl StateMachine for Heap {
     type Response = Filler;
 
     fn apply(&mut self, _: Position, command: &Command) -> Filler {
-        self.0 = if *command == CLEAR { 0 } else { self.0 + command.0 };
+        self.0 = if *command == CLEAR { 0 } else { self.0.wrapping_add(command.0) };
         Filler(command.1)
     }
 
@@ -236,4 +238,139 @@ fn a_busy_host_leaves_room_for_a_command_that_shrinks_the_state() {
     }
     on_a_large_stack(shrink::<R>);
     on_a_large_stack(shrink::<H>);
+}
+
+/// What has ended in 30 s, as (done, not done).
+#[derive(Debug, Default)]
+struct Tally {
+    hosts: [(u32, u32); 2],
+    users: [(u32, u32); CLIENTS],
+}
+
+/// The hosts of the leader and of a follower propose at these intervals in ms, or never. So many clients ask without a pause.
+fn contend<M: Board>(first: u32, intervals: [Option<u64>; 2], users: usize) -> Tally {
+    let group = &mut founded::<M>(first);
+    let leader = leader(group).unwrap();
+    let hosts = [leader, (leader + 1) % 4];
+    group.hosts.iter_mut().for_each(|it| it.sync_time = Span::millis(5));
+    group.notes = Some(Vec::new());
+    let (mut tally, mut due) = (Tally::default(), [group.now.mono; 2]);
+    let count = |it: &mut (u32, u32), outcome: &Outcome<Filler>| {
+        *(if *outcome == DONE { &mut it.0 } else { &mut it.1 }) += 1;
+    };
+    let end = group.now.mono.after(Span::secs(30));
+    while group.now.mono < end {
+        for at in 0..2 {
+            if let Some(interval) = intervals[at].filter(|_| due[at] <= group.now.mono) {
+                _ = group.propose(hosts[at], &NOTHING);
+                due[at] = group.now.mono.after(Span::millis(interval));
+            }
+        }
+        for user in 0..users {
+            if let Some(outcome) = group.users[user].outcome.take() {
+                count(&mut tally.users[user], &outcome);
+            }
+            _ = group.step_user(user, Ask(&Request::Normal(NOTHING)));
+        }
+        group.advance(group.now.mono.after(Span::millis(5)));
+        for (host, note) in group.notes.replace(Vec::new()).unwrap() {
+            if let Note::Concluded(_, outcome, _) = note {
+                count(&mut tally.hosts[usize::from(host != leader)], &outcome);
+            }
+        }
+    }
+    tally
+}
+
+/// A follower proposes once a second, below the limit.
+fn assert_a_follower_gets_turns<M: Board>(leader: Option<u64>, users: usize) {
+    let tally = contend::<M>(at_the_limit::<M>() - 100, [leader, Some(1_000)], users);
+    assert!(matches!(tally.hosts[1], (25.., 0)), "{tally:?}");
+}
+
+#[test]
+fn a_busy_host_leaves_room_for_the_proposals_of_a_follower() {
+    on_a_large_stack(|| assert_a_follower_gets_turns::<R>(Some(5), 0));
+}
+
+#[test]
+fn a_busy_client_leaves_room_for_the_proposals_of_a_follower() {
+    on_a_large_stack(|| assert_a_follower_gets_turns::<H>(None, 1));
+}
+
+/// The longest time without an outcome for the leader's busy host, after a client has asked once and gone.
+fn pause_for_a_lost_client<M: Board>() {
+    let group = &mut founded::<M>(at_the_limit::<M>());
+    let leader = leader(group).unwrap();
+    group.hosts.iter_mut().for_each(|it| it.sync_time = Span::millis(5));
+    group.notes = Some(Vec::new());
+    let (mut last, mut longest) = (group.now.mono, Span::ZERO);
+    for round in 0..1_500 {
+        if round == 300 {
+            group.step_user(0, Ask(&Request::Normal(NOTHING))).unwrap();
+            group.users[0] = group.new_user(0).unwrap();
+        }
+        _ = group.propose(leader, &NOTHING);
+        group.run(Span::millis(2));
+        let notes = group.notes.replace(Vec::new()).unwrap();
+        if notes.iter().any(|it| matches!(it.1, Note::Concluded(..))) {
+            last = group.now.mono;
+        }
+        longest = longest.max(group.now.mono.since(last));
+    }
+    assert!(longest < Span::secs(1), "{longest:?}");
+}
+
+#[test]
+fn a_client_that_never_returns_delays_proposals_briefly() {
+    on_a_large_stack(pause_for_a_lost_client::<R>);
+    on_a_large_stack(pause_for_a_lost_client::<H>);
+}
+
+#[test]
+fn a_busy_host_leaves_room_for_a_distant_client() {
+    on_a_large_stack(|| {
+        let group = &mut founded::<R>(at_the_limit::<R>() + 4);
+        let leader = leader(group).unwrap();
+        group.hosts.iter_mut().for_each(|it| it.sync_time = Span::millis(5));
+        group.client_link.latency = Span::millis(200);
+        let send = |group: &mut Sandbox<R>, is_busy: bool, command| {
+            group.step_user(0, Ask(&Request::Normal(command))).unwrap();
+            while group.users[0].outcome.is_none() {
+                _ = is_busy.then(|| group.propose(leader, &NOTHING));
+                group.advance(group.now.mono.after(Span::millis(5)));
+            }
+            group.users[0].outcome.take().unwrap()
+        };
+        assert_eq!(send(group, false, NOTHING), DONE, "beside an idle host");
+        assert_eq!([NOTHING, NOTHING, CLEAR].map(|it| send(group, true, it)), [DONE; 3]);
+    });
+}
+
+/// A command removes one byte, and has a response of 120 bytes. The group compares the sizes itself.
+fn take_from_a_queue<M: Board>() {
+    let group = &mut above_the_limit::<M>(100);
+    for _ in 0..5 {
+        _ = ask_anew(group, (TAKE, 120));
+    }
+    assert_fits_and_goes_on(group);
+}
+
+#[test]
+fn responses_of_commands_that_shrink_the_state_do_not_pass_the_reserve() {
+    on_a_large_stack(take_from_a_queue::<R>);
+}
+
+#[test]
+fn responses_of_commands_that_shrink_a_hybrid_state_do_not_pass_the_reserve() {
+    on_a_large_stack(take_from_a_queue::<H>);
+}
+
+#[test]
+fn a_client_repeats_a_read_whose_response_replaces_its_last_one() {
+    on_a_large_stack(|| {
+        let group = &mut above_the_limit::<R>(STEP - 120);
+        let read = Outcome::Done(Filler(120));
+        assert_eq!([(); 3].map(|()| ask(group, 0, (0, 120))), [(); 3].map(|()| read.clone()));
+    });
 }

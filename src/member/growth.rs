@@ -3,6 +3,8 @@
 //! The state machine [says](crate::StateMachine::shrinks_state) which commands do that. If it does not, the member tries the command on a
 //! clone. A guess would not do: if it were wrong often enough, it would use up the reserve, and nothing could shrink the state any more.
 //!
+//! A leader sees what a command does only when it applies it. So its log gets no more commands at once than the reserve has room for.
+//!
 //! Only the member that a client asks decides this. Members measure at different times, so none holds another one to its own view.
 
 use super::encoded::Encoded;
@@ -14,7 +16,7 @@ use crate::bounded::List;
 use crate::codec::Count;
 use crate::id::{ClientId, EntryId, Term};
 use crate::limits::{COMMAND, IS_INLINE, LONGEST_SNAPSHOT};
-use crate::replica::{Outcome, Replica};
+use crate::replica::{Outcome, Replica, client_behind};
 use crate::state_machine::Position;
 use crate::time::{Instant, Span};
 use core::cmp::Ordering;
@@ -41,18 +43,6 @@ impl Trials {
     }
 }
 
-/// Who gets the next entry while the reserve has room for one command only. A host offers its next proposal in the step that frees the room,
-/// so clients would never find any.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
-pub(super) enum Precedence {
-    /// The last entry was a client's.
-    #[default]
-    Proposers,
-    Anybody,
-    /// A client was told to wait for a proposal. It may never return, so it has precedence only until then.
-    Clients(Instant),
-}
-
 /// Whether the log may get a command.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Room {
@@ -75,12 +65,12 @@ fn checksum_of(state: &impl State) -> u64 {
 }
 
 impl Context<'_> {
-    /// Whether a state that is too large has room for a client's command in an entry of this term.
+    /// Whether a state that is too large has room for a command of this session in an entry of this term.
     #[cold]
     pub(super) fn room_for<S: State>(
         &mut self,
         replica: &Replica<Encoded<S>>,
-        (client, term): (ClientId, Term),
+        (session, term): (ClientId, Term),
         bytes: &[u8],
     ) -> Room {
         let Some(command) = &Encoded::<S>::decode(bytes) else {
@@ -96,7 +86,7 @@ impl Context<'_> {
                 let entry = EntryId::new(term, last.entry.index.next());
                 let stamp = replica.time(self.now).plus(1);
                 let at = Position { entry, stamp };
-                self.try_out(replica, (client, at), command)
+                self.try_out(replica, (session, at), command)
             }
         };
         match change {
@@ -118,46 +108,20 @@ impl Context<'_> {
         self.room_for(replica, (client, term), bytes)
     }
 
-    /// Whether one more command and those that are under way could use up the reserve. A command that is alone cannot.
+    /// How many requests the log may get before this member has seen what the former ones do. The others wait in their order, so that a
+    /// busy host cannot take all room as soon as it is free.
     #[inline]
-    pub(super) fn may_overflow_unseen<S: State>(&self, replica: &Replica<Encoded<S>>) -> bool {
-        let held = self.waiting.held_count();
-        let is_alone = held == 0 && replica.applied().entry == replica.raft().log().last();
-        !is_alone
-            && replica.may_overflow_unseen(held.saturating_add(1), self.growth_of_each(replica))
+    pub(super) fn room_in_reserve<S: State>(&self, replica: &Replica<Encoded<S>>) -> usize {
+        let leads = replica.raft().leads();
+        if leads { replica.room_for_commands(self.growth_of_each(replica)) } else { usize::MAX }
     }
 
-    /// Whether those and so many more could use up half of it. A busy host would otherwise take all room as soon as it is free.
+    /// Whether the next command could pass the rest of the reserve. The state may have grown since that command has arrived.
     #[inline]
-    pub(super) fn may_use_half<S: State>(
-        &self,
-        replica: &Replica<Encoded<S>>,
-        more: usize,
-    ) -> bool {
-        let each = self.growth_of_each(replica).saturating_mul(2);
-        replica.may_overflow_unseen(self.waiting.held_count().saturating_add(more), each)
-    }
-
-    /// Whether the log may get a proposal, or must wait for a client.
-    pub(super) fn gives_turn_to_proposer(&mut self) -> bool {
-        if matches!(self.waiting.precedence, Precedence::Clients(until) if self.now.mono < until) {
-            return false;
-        }
-        self.waiting.precedence = Precedence::Anybody;
-        true
-    }
-
-    /// Whether a client must wait for the commands that are under way.
-    #[inline]
-    fn defers_client<S: State>(&mut self, replica: &Replica<Encoded<S>>) -> bool {
-        let must_wait = self.may_overflow_unseen(replica);
-        if !must_wait {
-            self.waiting.precedence = Precedence::Proposers;
-        } else if self.waiting.precedence == Precedence::Anybody {
-            let patience = replica.raft().config().election_timeout.times(2);
-            self.waiting.precedence = Precedence::Clients(self.now.mono.after(patience));
-        }
-        must_wait
+    pub(super) fn must_check_again<S: State>(&self, replica: &Replica<Encoded<S>>) -> bool {
+        replica.is_too_large()
+            && replica.raft().leads()
+            && !replica.has_room_for(self.growth_of_each(replica))
     }
 
     #[inline]
@@ -174,7 +138,7 @@ impl Context<'_> {
     fn try_out<S: State>(
         &mut self,
         replica: &Replica<Encoded<S>>,
-        (client, at): (ClientId, Position),
+        (session, at): (ClientId, Position),
         command: &S::Command,
     ) -> Ordering {
         let state = &replica.state().inner;
@@ -183,6 +147,7 @@ impl Context<'_> {
         let mut saved = List::<u8, LONGEST_SNAPSHOT>::new();
         let is_saved = state.snapshot(&mut saved).is_ok();
         let mut clone = state.clone();
+        let client = client_behind(session).unwrap_or(session);
         let response = Count::of(&clone.apply_for(client, at, command));
         let after = size_of_state(&clone);
         // If the state has changed, the clone shares its memory. Restoring the clone then restores the state too.
@@ -194,9 +159,10 @@ impl Context<'_> {
             next_at: self.now.mono.after(PAUSE.times(mebibytes as u64)),
             has_spoiled_state: checksum_of(state) != checksum,
         };
-        if self.waiting.trials.has_spoiled_state
-            || (after == before && !replica.has_room_for(response))
-        {
+        let freed = before.saturating_add(replica.bytes_of_response(session));
+        let added = after.saturating_add(response).saturating_sub(freed);
+        let would_overflow = !replica.overflows() && !replica.has_room_for(added);
+        if self.waiting.trials.has_spoiled_state || would_overflow {
             return Ordering::Greater;
         }
         after.cmp(&before)
@@ -216,10 +182,6 @@ impl Context<'_> {
             return false;
         }
         let (client, sequence) = match ask {
-            Ask::Open(..) | Ask::Command(..) if self.defers_client(replica) => {
-                self.reply(from, Reply::Busy);
-                return true;
-            }
             // The sessions of clients that are refused would fill the log.
             Ask::Open(_, client) if replica.overflows() => (client, 0),
             Ask::Command(_, client, sequence) if replica.is_too_large() => (client, sequence),

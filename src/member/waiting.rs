@@ -8,7 +8,7 @@
 //! The [proposals](super::proposals) of members wait in the same queue. Clients, followers and the leader's own host each have a share of it.
 
 use super::encoded::{Command, Encoded};
-use super::growth::{Precedence, Trials};
+use super::growth::{Room, Trials};
 use super::mode::Context;
 use super::proposals::Heard;
 use super::reads::Reads;
@@ -30,7 +30,8 @@ use crate::time::Instant;
 const WEIGHT: usize = 64;
 /// A request that has waited for so many election timeouts is refused. Its client waits for 16.
 const LONGEST_WAIT: u64 = 12;
-/// The most requests that wait: those of followers, and a batch each of clients and of the leader's own host. On a board they share one batch.
+/// The most requests that wait: those of followers, and a batch each of clients and of the leader's own host. On a board they share one batch,
+/// of which that host gets half.
 const QUEUE: usize = by_backend(PROPOSALS + 2 * MOST.batch, MOST.batch);
 /// The most requests that are in the log and not applied. A board has few clients, so a longer log needs no more places.
 const LOGGED: usize = by_backend(LOG_ENTRIES, 16);
@@ -63,7 +64,6 @@ pub(super) struct Waiting {
     #[cfg(feature = "alloc")]
     pub(super) backup: Option<super::backup::Asked>,
     pub(super) trials: Trials,
-    pub(super) precedence: Precedence,
     pub(super) wall_clock: WallClockWatch,
 }
 
@@ -109,10 +109,12 @@ impl Waiting {
         self.held.len() < MOST.batch || self.rest_of_batch(|it| it.0 != Caller::PROPOSER) > 0
     }
 
-    /// How many more requests can wait, of a kind whose share is one batch.
+    /// How many more requests can wait, of a kind whose share is limited.
     fn rest_of_batch(&self, is_of_kind: impl Fn(&Waiter) -> bool) -> usize {
-        let taken = self.callers.iter().filter(|it| !IS_INLINE && is_of_kind(it)).count();
-        MOST.batch.saturating_sub(taken).min(QUEUE.saturating_sub(self.held.len()))
+        let taken = self.callers.iter().filter(|it| is_of_kind(it)).count();
+        by_backend(MOST.batch, MOST.batch.div_ceil(2))
+            .saturating_sub(taken)
+            .min(QUEUE.saturating_sub(self.held.len()))
     }
 
     /// The number of a session's last command that waits here, for the log or in it.
@@ -198,10 +200,32 @@ impl Context<'_> {
         let is_overdue = |it: &&Instant| self.now.mono.since(**it) >= longest;
         let count = self.waiting.arrivals.iter().take_while(is_overdue).count();
         if count > 0 {
-            self.refuse_first(count, Reply::Busy);
-            self.waiting.held.drop_front(count);
-            self.waiting.forget_first(count);
+            self.send_back(count);
         }
+    }
+
+    /// Removes the first commands while they would grow the state. Their senders learn the reason when they repeat them.
+    #[cold]
+    fn refuse_growth<S: State>(&mut self, replica: &Replica<Encoded<S>>) {
+        loop {
+            let mut held = core::mem::take(&mut self.waiting.held);
+            let first = self.waiting.next_batch(&mut held, 1).and_then(<[_]>::first).cloned();
+            self.waiting.held = held;
+            let Some(Request::Command { client, command: Command::Whole(bytes), .. }) = first
+            else {
+                return;
+            };
+            if self.room_for_normal(replica, client, &bytes) == Room::Enough {
+                return;
+            }
+            self.send_back(1);
+        }
+    }
+
+    fn send_back(&mut self, count: usize) {
+        self.refuse_first(count, Reply::Busy);
+        self.waiting.held.drop_front(count);
+        self.waiting.forget_first(count);
     }
 
     fn refuse_first(&mut self, count: usize, reply: Reply) {
@@ -221,8 +245,12 @@ impl Context<'_> {
 
     fn submit_held(&mut self, mode: &mut impl Mode) -> bool {
         self.refuse_overdue();
+        let mut most = self.room_in_reserve(mode.replica());
+        if most > 0 && self.must_check_again(mode.replica()) {
+            self.refuse_growth(mode.replica());
+        }
         if self.waiting.held.is_empty()
-            || self.waiting.room() == 0
+            || self.waiting.room().min(most) == 0
             || (self.journal.is_syncing() && mode.replica().raft().leads())
         {
             self.announce_delay();
@@ -231,7 +259,7 @@ impl Context<'_> {
         let mut held = core::mem::take(&mut self.waiting.held);
         let mut batch = self.own.config.limits().batch;
         while let Some(requests @ [_, ..]) =
-            self.waiting.next_batch(&mut held, batch.min(mode.room()))
+            self.waiting.next_batch(&mut held, batch.min(most).min(mode.room()))
         {
             let count = requests.len();
             self.waiting.is_submitting = true;
@@ -257,6 +285,7 @@ impl Context<'_> {
             self.waiting.is_submitting = false;
             self.waiting.forget_first(count);
             held.drop_front(count);
+            most = most.saturating_sub(count);
         }
         self.waiting.held = held;
         true

@@ -320,6 +320,11 @@ impl<R: Codec> Sessions<R> {
         self.table.get(&client)
     }
 
+    /// The last response of a session, unless snapshots leave it out.
+    pub(super) fn stored_response(&self, client: ClientId) -> Option<&R> {
+        self.allowance.covered(self.table.get(&client)?)
+    }
+
     pub(super) fn len(&self) -> usize {
         self.table.len()
     }

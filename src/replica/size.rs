@@ -18,8 +18,9 @@
 //! - *A reserve of a few times the configured limit.* Many clients at once pass it, and each election then uses up some of the log.
 
 use super::{Output, Replica};
+use crate::codec::Count;
 use crate::event::Event;
-use crate::id::Index;
+use crate::id::{ClientId, Index};
 use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
 use crate::machine::Outbox;
 use crate::state_machine::StateMachine;
@@ -185,14 +186,20 @@ impl<S: StateMachine> Replica<S> {
         IS_INLINE && self.spares_log()
     }
 
-    /// Whether the state may overflow before this member sees it. That is so if the entries that are not applied yet and `more` commands
-    /// would use up the room with `each` bytes, or if half a log of earlier leaders is not applied yet.
-    pub(crate) fn may_overflow_unseen(&self, more: usize, each: usize) -> bool {
+    /// For how many commands of `each` bytes a snapshot has room, beside the entries that are not applied yet. One that is alone always
+    /// counts, and none does while half a log of earlier leaders is not applied.
+    pub(crate) fn room_for_commands(&self, each: usize) -> usize {
         let unapplied = self.raft.log().last().index.above(self.applied.entry.index);
-        let bytes = unapplied.saturating_add(more as u64).saturating_mul(each as u64);
+        let unapplied = usize::try_from(unapplied).unwrap_or(usize::MAX);
         let is_far_behind = self.applied.entry.term != self.raft.term()
-            && unapplied >= self.raft.config().limits.entries as u64 / 2;
-        bytes > u64::from(self.size.room) || is_far_behind
+            && unapplied >= self.raft.config().limits.entries / 2;
+        let all = (self.size.room as usize).checked_div(each).unwrap_or(0).max(1);
+        if is_far_behind { 0 } else { all.saturating_sub(unapplied) }
+    }
+
+    /// The bytes that a snapshot has for the last response of a session.
+    pub(crate) fn bytes_of_response(&self, session: ClientId) -> usize {
+        self.sessions.stored_response(session).map_or(0, Count::of)
     }
 
     /// Whether an attempt at a snapshot would only repeat one that has failed.

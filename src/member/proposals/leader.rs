@@ -46,8 +46,7 @@ pub(in crate::member) fn hear(
             // A command is too new if the sender has seen a raise that this member has not applied yet.
             let must_wait =
                 objection == Some(Unfit::TooNew) || cx.waiting.room_for_followers() == 0;
-            if must_wait
-                || !take(mode, (offer, number), objection.is_none().then_some(command), false, cx)
+            if must_wait || !take(mode, (offer, number), objection.is_none().then_some(command), cx)
             {
                 break;
             }
@@ -102,23 +101,14 @@ fn open(
 }
 
 /// Lets a command wait for the log, and returns whether the state has room. The queue must have some. Without a command, the entry only uses the number.
-/// `is_checked` says that the caller has seen room for its whole batch, if all commands are short.
 #[inline]
 pub(super) fn take(
     mode: &impl Mode,
     (offer, sequence): (Offer, u64),
     mut command: Option<SharedCommand>,
-    is_checked: bool,
     cx: &mut Context<'_>,
 ) -> bool {
     let replica = mode.replica();
-    if !is_checked || cx.waiting.has_long {
-        let lacks_room = cx.may_use_half(replica, 0)
-            && (sequence > offer.oldest || cx.may_overflow_unseen(replica));
-        if lacks_room || !cx.gives_turn_to_proposer() {
-            return false;
-        }
-    }
     if replica.is_too_large() {
         let bytes = command.as_deref().unwrap_or_default();
         match cx.room_for_normal(replica, offer.session, bytes) {

@@ -193,12 +193,11 @@ impl Proposer {
         self.next = expected;
         let mut bytes = self.queue.bytes(self.next, self.queue.end());
         let room = cx.waiting.room_for_own(offer.session);
-        let is_checked = !cx.may_use_half(mode.replica(), room);
         let end = self.next.saturating_add(room as u64);
         while self.next < end
             && !bytes.is_empty()
             && let Ok(command) = SharedCommand::decode(&mut bytes)
-            && leader::take(mode, (offer, self.next), Some(command), is_checked, cx)
+            && leader::take(mode, (offer, self.next), Some(command), cx)
         {
             self.last_offered = self.last_offered.max(self.next);
             self.next = self.next.saturating_add(1);
