@@ -30,9 +30,10 @@ use crate::time::Instant;
 const WEIGHT: usize = 64;
 /// A request that has waited for so many election timeouts is refused. Its client waits for 16.
 const LONGEST_WAIT: u64 = 12;
-/// The most requests that wait: those of followers, and a batch each of clients and of the leader's own host. On a board they share one batch,
-/// of which that host gets half.
+/// The most requests that wait: those of followers, and a batch each of clients and of the leader's own host. On a board they share one batch.
 const QUEUE: usize = by_backend(PROPOSALS + 2 * MOST.batch, MOST.batch);
+/// The most proposals of the leader's own host that wait. On a board it leaves half of the queue to the others.
+const OWN_SHARE: usize = by_backend(MOST.batch, MOST.batch.div_ceil(2));
 /// The most requests that are in the log and not applied. A board has few clients, so a longer log needs no more places.
 const LOGGED: usize = by_backend(LOG_ENTRIES, 16);
 
@@ -99,22 +100,21 @@ impl Waiting {
         by_backend(PROPOSALS, QUEUE).saturating_sub(self.held.len())
     }
 
-    /// How many more proposals of this member can wait.
-    pub(super) fn room_for_own(&self, session: ClientId) -> usize {
-        self.rest_of_batch(|it| it.1 == session)
+    /// How many more proposals of this member can wait, of at most so many.
+    pub(super) fn room_for_own(&self, session: ClientId, most: usize) -> usize {
+        self.rest_of_share(most.min(OWN_SHARE), |it| it.1 == session)
     }
 
     #[inline]
     fn has_room_for_client(&self) -> bool {
-        self.held.len() < MOST.batch || self.rest_of_batch(|it| it.0 != Caller::PROPOSER) > 0
+        self.held.len() < MOST.batch
+            || self.rest_of_share(MOST.batch, |it| it.0 != Caller::PROPOSER) > 0
     }
 
-    /// How many more requests can wait, of a kind whose share is limited.
-    fn rest_of_batch(&self, is_of_kind: impl Fn(&Waiter) -> bool) -> usize {
+    /// How many more requests can wait, of a kind that has this share of the queue.
+    fn rest_of_share(&self, share: usize, is_of_kind: impl Fn(&Waiter) -> bool) -> usize {
         let taken = self.callers.iter().filter(|it| is_of_kind(it)).count();
-        by_backend(MOST.batch, MOST.batch.div_ceil(2))
-            .saturating_sub(taken)
-            .min(QUEUE.saturating_sub(self.held.len()))
+        share.saturating_sub(taken).min(QUEUE.saturating_sub(self.held.len()))
     }
 
     /// The number of a session's last command that waits here, for the log or in it.

@@ -192,7 +192,9 @@ impl Proposer {
         let Some(expected) = leader::next_expected(mode, offer, cx) else { return };
         self.next = expected;
         let mut bytes = self.queue.bytes(self.next, self.queue.end());
-        let room = cx.waiting.room_for_own(offer.session);
+        // Proposals for which the reserve has no room stay here, so that other requests need not wait behind them. One keeps a place in line.
+        let most = cx.room_in_reserve(mode.replica()).max(1);
+        let room = cx.waiting.room_for_own(offer.session, most);
         let end = self.next.saturating_add(room as u64);
         while self.next < end
             && !bytes.is_empty()

@@ -327,13 +327,10 @@ fn a_busy_host_with_some_long_commands_leaves_room_too() {
     (0..15_000)
         .for_each(|nth| world.propose_notes(leader, 1, if nth % 300 == 0 { 70_000 } else { 64 }));
     world.run(Span::millis(10));
-    let before = world.done(leader);
     world.propose_notes(follower, 1, 64);
     world.ask(user, &Request::Normal(note(0))).unwrap();
     world.run_until(|it| it.done(follower) == 1 && !it.users[user].outcomes.is_empty());
-    // Each request of the others waits behind one batch of that host, and not behind all of its commands.
-    let limit = before + 10 * 1_024;
-    assert!(world.done(leader) < limit && limit < 15_000, "{before} {}", world.done(leader));
+    assert!(world.done(leader) < 10_000, "{}", world.done(leader));
 }
 
 #[test]
