@@ -15,7 +15,7 @@ use std::rc::Rc;
 const GROUPS: u64 = 40;
 
 /// The body of a frame between nodes. Each item has a group, a variant, a number and bytes.
-struct Items<'a>(Vec<(u64, u8, u64, &'a [u8])>);
+pub(super) struct Items<'a>(pub(super) Vec<(u64, u8, u64, &'a [u8])>);
 
 impl Serialize for Items<'_> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {

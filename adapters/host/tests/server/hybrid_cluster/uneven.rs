@@ -1,6 +1,7 @@
 //! Many busy groups on links that are unequal, or that lose messages.
 
 use super::plan;
+use super::round_trips::Items;
 use super::slow::SlowCluster;
 use quorate::raft::{Message, Raft};
 use quorate::rng::Rng;
@@ -13,23 +14,11 @@ use quorate_host::wire::protocol::{Ask, MemberMessage, Reply, ReplyBody, Request
 use quorate_kit::simulated::World;
 use quorate_kit::simulated::hybrid_cluster::{Command, Response, baton, group};
 use quorate_kit::simulated::programs::Both;
-use serde::ser::{Serialize, SerializeTuple as _, Serializer};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
 const GROUPS: u64 = 100;
-
-/// The body of a frame between nodes. Each item has a group, a variant, a number and bytes.
-struct Items<'a>(Vec<(u64, u8, u64, &'a [u8])>);
-
-impl Serialize for Items<'_> {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let mut all = to.serialize_tuple(self.0.len())?;
-        self.0.iter().try_for_each(|it| all.serialize_element(it))?;
-        all.end()
-    }
-}
 
 /// Nodes that lose the messages of Raft for which this is true. It takes the sender and the receiver, and the group.
 fn losing(is_lost: impl Fn((u8, u8), u64, &Message) -> bool + 'static) -> World {
