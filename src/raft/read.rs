@@ -106,7 +106,7 @@ impl FollowerReads {
         self.may_be_lost = self.are_waiting();
     }
 
-    /// The same without a new round, if the oldest read has waited so long.
+    /// Repeats an unanswered request without a new round, if the oldest read has waited so long.
     pub(super) fn request_again_after(&mut self, now: Instant, wait: Span) {
         self.may_be_lost |= self.timed_out(now, wait).is_some();
     }

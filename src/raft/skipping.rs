@@ -2,7 +2,8 @@
 //!
 //! A follower restarts its election timer and answers for entries as it does for a heartbeat. But only a heartbeat repairs a loss. So a
 //! leader skips none while a follower lacks earlier entries. A follower repeats an unanswered request for a read index when entries arrive,
-//! as it does with a new round. The leader skips heartbeats only for a limited time, because followers of an earlier release do not.
+//! as it does with a new round. The leader skips heartbeats only for a limited time, because a follower of an earlier release
+//! repeats such a request only with a new round.
 
 use super::leadership::Progress;
 use super::{Raft, Role};
@@ -21,8 +22,13 @@ pub struct Skipping {
 
 impl Raft {
     /// Restarts a leader's heartbeat timer, if it has just sent the entries after `before` to followers that had acknowledged all others.
-    /// A follower that has just received them takes them for a heartbeat.
-    pub(crate) fn skip_heartbeat(&mut self, now: Instant, before: Index, skipping: &mut Skipping) {
+    /// A follower that has just received those entries repeats an overdue request for a read index.
+    pub(crate) fn count_as_heartbeat(
+        &mut self,
+        now: Instant,
+        before: Index,
+        skipping: &mut Skipping,
+    ) {
         let last = self.log.last().index;
         if last <= before {
             return;

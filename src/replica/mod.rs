@@ -340,13 +340,13 @@ impl<S: StateMachine> Replica<S> {
         self.raft.excuse_delay(now);
     }
 
-    pub(crate) fn skip_heartbeat(
+    pub(crate) fn count_as_heartbeat(
         &mut self,
         now: Instant,
         before: Index,
         skipping: &mut crate::raft::skipping::Skipping,
     ) {
-        self.raft.skip_heartbeat(now, before, skipping);
+        self.raft.count_as_heartbeat(now, before, skipping);
     }
 
     /// Whether a tick would send more entries or chunks now. A board sends few at a time anyway.

@@ -186,8 +186,8 @@ impl<S: StateMachine> Replica<S> {
         IS_INLINE && self.spares_log()
     }
 
-    /// For how many commands of `each` bytes a snapshot has room, beside the entries that are not applied yet. One that is alone always
-    /// counts, and none does while half a log of earlier leaders is not applied.
+    /// How many more commands the log may take, if each of them and each unapplied entry adds `each` bytes to the state. If all entries are
+    /// applied, that is at least one. It is zero while half a log of entries from earlier leaders is not applied.
     pub(crate) fn room_for_commands(&self, each: usize) -> usize {
         let unapplied = self.raft.log().last().index.above(self.applied.entry.index);
         let unapplied = usize::try_from(unapplied).unwrap_or(usize::MAX);

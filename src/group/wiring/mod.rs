@@ -181,13 +181,13 @@ pub fn set_election_timeout<S: StateMachine, H>(
 pub use crate::raft::skipping::Skipping;
 
 /// Lets the entries after `before`, which a member has just sent or received, stand in for a heartbeat if they can.
-pub fn skip_heartbeat<S: StateMachine, H>(
+pub fn count_as_heartbeat<S: StateMachine, H>(
     group: &mut Group<S, H>,
     now: Instant,
     before: crate::id::Index,
     skipping: &mut Skipping,
 ) {
-    group.replica.skip_heartbeat(now, before, skipping);
+    group.replica.count_as_heartbeat(now, before, skipping);
 }
 
 /// The followers that have not answered a leader's newest heartbeat.

@@ -157,8 +157,13 @@ impl<S: Service<Command: Codec>> GroupCore<S> {
         quorate::__private::wiring::excuse_delay(&mut self.group, now);
     }
 
-    pub(crate) fn skip_heartbeat(&mut self, now: Instant, before: Index, skipping: &mut Skipping) {
-        quorate::__private::wiring::skip_heartbeat(&mut self.group, now, before, skipping);
+    pub(crate) fn count_as_heartbeat(
+        &mut self,
+        now: Instant,
+        before: Index,
+        skipping: &mut Skipping,
+    ) {
+        quorate::__private::wiring::count_as_heartbeat(&mut self.group, now, before, skipping);
     }
 
     pub(crate) fn set_election_timeout(&mut self, now: Instant, timeout: Span) {

@@ -31,7 +31,7 @@ pub(super) struct Timing {
     pub(super) stretch: u64,
     /// How long the next heartbeat may wait for the answers to the last one.
     pub(super) longest_round: Span,
-    /// How long a leader may be silent without a follower losing patience.
+    /// How long a leader may be silent without a follower starting an election.
     pub(super) longest_pause: Span,
 }
 

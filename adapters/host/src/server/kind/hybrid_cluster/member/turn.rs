@@ -55,10 +55,10 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
             short.and_then(Result::transpose).unwrap_or_else(|| self.whole_turn(now, may, silent));
         self.served.inbox.events.extend(later);
         let goes_on = goes_on?;
-        // A leader may save messages although this node does not.
+        // A follower's leader may skip heartbeats even while this node saves no messages.
         if (may.thrift && is_steady) || !self.raft().leads() {
             let core = self.served.member.node.driver.core_mut().inner_mut();
-            core.skip_heartbeat(now.mono, last, &mut self.skipping);
+            core.count_as_heartbeat(now.mono, last, &mut self.skipping);
         }
         self.has_changed = !is_steady || self.raft().commit() != commit;
         self.slack = self.slack_of(may, is_steady);
