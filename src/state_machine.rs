@@ -173,7 +173,7 @@ pub trait StateMachine {
     }
 
     /// Whether a command can only make the state smaller. While the state is larger than its limit, the group takes no command for which
-    /// this returns `Some(false)`. A session keeps its last response, so return `Some(true)` only if that is shorter than what the command removes.
+    /// this returns `Some(false)`. A session keeps its last response, so that should be shorter than what such a command removes.
     ///
     /// With `None`, a [`Member`](crate::member::Member) applies the command to a clone, and takes it unless the clone has grown. A server
     /// guesses: it takes a command of at most 128 bytes, as long as there is room for a wrong guess. So answer for every command if
@@ -188,6 +188,20 @@ pub trait StateMachine {
     #[inline]
     fn raised_limit(&self) -> u32 {
         0
+    }
+
+    /// How many bytes a snapshot has left for the responses in sessions.
+    #[doc(hidden)]
+    #[inline]
+    fn room_for_responses(&self) -> usize {
+        usize::MAX
+    }
+
+    /// Whether a command that is due waits until the state is smaller.
+    #[doc(hidden)]
+    #[inline]
+    fn waits_for_room(&self) -> bool {
+        false
     }
 
     /// The members of the council that replicates this state, if the state itself decides them. A council executes

@@ -159,6 +159,7 @@ mod without_an_allocator {
     use quorate::id::{ClientId, Index, Slot};
     use quorate::limits::ACTORS;
     use quorate::member::{Bytes, Input, Raft, Start};
+    use quorate::rules::Policy;
     use quorate::{Position, StateMachine};
     use std::cell::Cell;
 
@@ -198,6 +199,19 @@ mod without_an_allocator {
         });
     }
 
+    #[test]
+    fn a_command_that_no_clone_can_undo_is_not_reported_as_refused() {
+        on_a_large_stack(|| {
+            let state = Shared(Box::leak(Box::default()));
+            let config = Sandbox::<Raft<Shared>>::config(1).with_limits(BOARD);
+            let mut group = Sandbox::<Raft<Shared>>::new(&config, state, 1).unwrap();
+            group.run(Span::secs(2));
+            let mut resize = |length| group.ask(0, &Request::Normal(length)).unwrap();
+            assert_eq!(resize(OVERFLOWING), Outcome::Done(0));
+            assert_eq!(resize(10), Outcome::Done(OVERFLOWING));
+        });
+    }
+
     /// A command sets the number of its bytes. With [`TICKING`] bytes, a command that changes nothing is always due.
     #[derive(Clone)]
     struct Blob(u32);
@@ -230,10 +244,10 @@ mod without_an_allocator {
 
     type Blobs = Sandbox<Raft<Blob>>;
 
-    /// A group with a log of so many entries, after these commands.
+    /// A group with a log of so many entries, after these commands. It keeps its first rules, so it has no ceiling.
     fn resized(entries: usize, lengths: impl IntoIterator<Item = u32>) -> Blobs {
         let config = Blobs::config(3).with_limits(Limits { entries, ..BOARD });
-        let mut group = Blobs::new(&config, Blob(0), 1).unwrap();
+        let mut group = Blobs::new(&config.with_upgrades(Policy::Keep), Blob(0), 1).unwrap();
         for length in lengths {
             assert_eq!(group.ask(0, &Request::Normal(length)), Ok(Outcome::Done(())));
             group.run(Span::millis(100));
@@ -280,7 +294,7 @@ mod without_an_allocator {
         on_a_large_stack(|| {
             type Boards = Sandbox<Hybrid<Blob, TestKeys>>;
             let config = Boards::config(4).with_limits(Limits { members: 5, ..BOARD });
-            let group = &mut Boards::new(&config, Blob(0), 1).unwrap();
+            let group = &mut Boards::new(&config.with_upgrades(Policy::Keep), Blob(0), 1).unwrap();
             group.run(Span::secs(2));
             assert_eq!(group.ask(0, &Request::Normal(OVERFLOWING)), Ok(Outcome::Done(())));
             group.run(Span::secs(1));

@@ -1,4 +1,4 @@
-//! The reserve of a board's snapshot, while no command adds more than an eighth of it.
+//! The reserve and the ceiling of a board's snapshot.
 //!
 //! `QUORATE_PROPOSALS=4 cargo test -p quorate-tests --no-default-features --features heapless --test inline_reserve`
 #![cfg(not(feature = "alloc"))]
@@ -38,6 +38,7 @@ const CLEAR: Command = (u32::MAX, 0);
 const TAKE: u32 = u32::MAX;
 const NOTHING: Command = (0, 0);
 const DONE: Outcome<Filler> = Outcome::Done(Filler(0));
+const TOO_LARGE: Outcome<Filler> = Outcome::Refused(Refusal::StateTooLarge);
 /// The reserve, less a session.
 const STEP: u32 = BOARD.snapshot as u32 / 8 - 48;
 
@@ -107,7 +108,7 @@ fn at_the_limit<M: Board>() -> u32 {
 
 /// A group refuses a command that changes nothing only while its state fits no snapshot.
 fn overflows<M: Board>(group: &mut Sandbox<M>) -> bool {
-    ask(group, 0, NOTHING) == Outcome::Refused(Refusal::StateTooLarge)
+    ask(group, 0, NOTHING) == TOO_LARGE
 }
 
 fn restart_often<M: Mode<Keys: SandboxKeys>>(group: &mut Sandbox<M>) {
@@ -158,7 +159,7 @@ fn responses_do_not_pass_the_reserve_of_a_hybrid_group() {
 fn refuse_new_clients<M: Board>() {
     let group = &mut above_the_limit::<M>(STEP);
     for _ in 0..6 {
-        assert_eq!(ask_anew(group, (1, 0)), Outcome::Refused(Refusal::StateTooLarge));
+        assert_eq!(ask_anew(group, (1, 0)), TOO_LARGE);
     }
     assert_fits_and_goes_on(group);
 }
@@ -373,4 +374,49 @@ fn a_client_repeats_a_read_whose_response_replaces_its_last_one() {
         let read = Outcome::Done(Filler(120));
         assert_eq!([(); 3].map(|()| ask(group, 0, (0, 120))), [(); 3].map(|()| read.clone()));
     });
+}
+
+#[test]
+fn a_normal_command_beside_a_critical_one_does_not_pass_the_reserve() {
+    on_a_large_stack(|| {
+        let group = &mut founded::<H>(at_the_limit::<H>() - 100);
+        group.step_user(1, Ask(&Request::Critical((400, 0)))).unwrap();
+        group.run(Span::millis(8));
+        group.step_user(0, Ask(&Request::Normal((400, 0)))).unwrap();
+        group.run(Span::secs(10));
+        let outcomes = [0, 1].map(|it| group.users[it].outcome.take().unwrap());
+        assert!(outcomes.contains(&DONE) && outcomes.contains(&TOO_LARGE), "{outcomes:?}");
+        assert_fits_and_goes_on(group);
+    });
+}
+
+fn undo<M: Board>(request: &Request<Command>) {
+    let group = &mut founded::<M>(1_000);
+    assert_eq!(group.ask(0, request).unwrap(), TOO_LARGE);
+    group.run(Span::secs(1));
+    assert!(group.members().all(|it| it.state().0 == 1_000));
+    assert_fits_and_goes_on(group);
+}
+
+#[test]
+fn a_command_that_adds_more_than_a_snapshot_is_undone() {
+    on_a_large_stack(|| undo::<R>(&Request::Normal((20_000, 0))));
+    on_a_large_stack(|| undo::<H>(&Request::Normal((20_000, 0))));
+    on_a_large_stack(|| undo::<H>(&Request::Critical((20_000, 0))));
+}
+
+/// Commands of falling sizes find the ceiling. Then each session gets a long response.
+fn fill_up<M: Board>() {
+    let group = &mut founded::<M>(1_000);
+    let step = (0..BOARD.snapshot as u32).rev().find(|it| ask(group, 0, (*it, 120)) != TOO_LARGE);
+    assert!(size(group) >= at_the_limit::<M>() + STEP, "{step:?}");
+    (0..2 * BOARD.sessions).for_each(|_| _ = ask_anew(group, (0, 120)));
+    group.users[0] = group.new_user(0).unwrap();
+    assert_fits_and_goes_on(group);
+}
+
+#[test]
+fn a_state_at_the_ceiling_fits_a_snapshot_with_all_sessions() {
+    on_a_large_stack(fill_up::<R>);
+    on_a_large_stack(fill_up::<H>);
 }

@@ -2,6 +2,7 @@
 
 use super::Output;
 use super::buffers::{Encoding, bytes_in};
+use super::ceiling::Effect;
 use super::mode::Context;
 use super::requests::{Caller, Reply, Verdict};
 
@@ -13,7 +14,7 @@ impl Context<'_> {
     }
 
     /// Answers with the response of the state machine.
-    pub(super) fn respond(&mut self, to: Caller, response: Option<impl crate::codec::Codec>) {
+    pub(super) fn respond(&mut self, to: Caller, response: Effect<impl crate::codec::Codec>) {
         let verdict = Verdict::Applied(response);
         if !self.answer(to, encoding!(Reply::Done, verdict)) {
             self.answer(to, encoding!(Reply::Done, Verdict::<()>::TooLong));

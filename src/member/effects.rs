@@ -3,6 +3,7 @@
 //! Only the state sees which entries have an effect, because a session skips repeated ones. So it notes them while it applies them. No
 //! snapshot contains these notes.
 
+use super::ceiling::Effect;
 use super::client::Outcome;
 use super::mode::{CommandOf, Context, ResponseOf};
 use super::{Member, Mode, Output};
@@ -25,8 +26,8 @@ pub(super) struct Effects<C, R> {
 pub(super) struct Responses<R> {
     /// The session of the member's proposals.
     pub(super) session: ClientId,
-    /// Its entries that had an effect in this step. Bytes that are no command have no response.
-    pub(super) applied: List<(Index, Option<R>), PROPOSALS>,
+    /// Its entries that had an effect in this step, or have used their number.
+    pub(super) applied: List<(Index, Effect<R>), PROPOSALS>,
     /// Whether the session may have had effects that `applied` lacks.
     pub(super) has_gap: bool,
     /// The outcomes that the last step has reported, and the number of the first.
@@ -71,9 +72,9 @@ impl<C, R: Clone> Effects<C, R> {
     }
 
     #[inline]
-    pub(super) fn note_response(&mut self, session: ClientId, at: Index, response: Option<&R>) {
+    pub(super) fn note_response(&mut self, session: ClientId, at: Index, response: &Effect<R>) {
         if let Some(it) = self.responses().filter(|it| it.session == session) {
-            it.has_gap |= it.applied.push((at, response.cloned())).is_err();
+            it.has_gap |= it.applied.push((at, response.clone())).is_err();
         }
     }
 

@@ -15,6 +15,7 @@
 //! - the merges of a leader that may lie, because no follower can check a piece.
 
 use super::Stop;
+use super::ceiling::Effect;
 use super::config::FIRST_RULES;
 use super::effects::Effects;
 use super::requests::Unfit;
@@ -121,6 +122,8 @@ pub(super) struct Encoded<S: StateMachine> {
     pub(super) has_liars: bool,
     /// Whether this program has met an entry or a snapshot that it cannot read.
     is_outdated: bool,
+    /// Whether the last entry was a due command that was undone. A leader would otherwise append it again and again.
+    pub(super) has_undone_due: bool,
     pub(super) effects: Effects<S::Command, S::Response>,
 }
 
@@ -133,12 +136,18 @@ impl<S: State> Encoded<S> {
             edition: Edition::new(FIRST_RULES, 1),
             has_liars: false,
             is_outdated: false,
+            has_undone_due: false,
             effects: Effects::new(),
         }
     }
 
     pub(super) const fn edition(&self) -> Edition {
         self.edition
+    }
+
+    #[cfg(feature = "alloc")]
+    pub(super) const fn drop_ceiling(&mut self) {
+        self.edition.ceiling = crate::rules::agreement::NO_CEILING;
     }
 
     /// Whether each normal command from here on is one that a correct member has admitted.
@@ -198,9 +207,26 @@ impl<S: State> Encoded<S> {
         command
     }
 
+    /// Gives the user's state the command of an entry, if that has one.
+    #[inline(always)]
+    fn apply_with(
+        &mut self,
+        at: Position,
+        command: &Command,
+        apply: impl Fn(&mut S, &S::Command) -> S::Response,
+    ) -> Effect<S::Response> {
+        if IS_INLINE || self.has_ceiling() {
+            return self.apply_below_ceiling(at, command, &apply);
+        }
+        let Some(command) = self.complete(at, command) else { return Effect::Skipped };
+        let response = apply(&mut self.inner, &command);
+        self.effects.note_command(at, command);
+        Effect::Done(response)
+    }
+
     /// The user's command that takes effect with this entry.
     #[inline]
-    fn complete(&mut self, at: Position, command: &Command) -> Option<S::Command> {
+    pub(super) fn complete(&mut self, at: Position, command: &Command) -> Option<S::Command> {
         match command {
             Command::Whole(bytes) if !IS_INLINE => self.read(bytes, !at.is_certified()),
             _ => self.complete_any(at, command),
@@ -273,27 +299,19 @@ impl<S: State> Encoded<S> {
 
 impl<S: State> StateMachine for Encoded<S> {
     type Command = Command;
-    /// `None` if no command of the user was applied.
-    type Response = Option<S::Response>;
+    type Response = Effect<S::Response>;
 
     const MEASURES_TIME: bool = S::MEASURES_TIME;
     const IGNORES_TIME: bool = S::IGNORES_TIME;
 
     fn apply(&mut self, at: Position, command: &Command) -> Self::Response {
-        let command = self.complete(at, command)?;
-        let response = self.inner.apply(at, &command);
-        self.effects.note_command(at, command);
-        Some(response)
+        self.apply_with(at, command, |state, it| state.apply(at, it))
     }
 
     fn apply_for(&mut self, client: ClientId, at: Position, command: &Command) -> Self::Response {
-        let response = self.complete(at, command).map(|it| {
-            let response = self.inner.apply_for(client, at, &it);
-            self.effects.note_command(at, it);
-            response
-        });
-        self.effects.note_response(client, at.entry.index, response.as_ref());
-        response
+        let effect = self.apply_with(at, command, |state, it| state.apply_for(client, at, it));
+        self.effects.note_response(client, at.entry.index, &effect);
+        effect
     }
 
     fn apply_request(
@@ -302,7 +320,7 @@ impl<S: State> StateMachine for Encoded<S> {
         at: Position,
         command: &Command,
     ) -> Self::Response {
-        self.complete(at, command).map(|it| self.inner.apply_request(request, at, &it))
+        self.apply_with(at, command, |state, it| state.apply_request(request, at, it))
     }
 
     /// Exact, so the user's estimate is not needed.
@@ -319,7 +337,7 @@ impl<S: State> StateMachine for Encoded<S> {
     }
 
     fn due(&self) -> Option<(Stamp, Command)> {
-        self.due_command().map(|it| (it.0, Command::Due))
+        self.due_command().filter(|_| !self.has_undone_due).map(|it| (it.0, Command::Due))
     }
 
     fn resize(&mut self, room: usize) -> bool {
@@ -335,6 +353,15 @@ impl<S: State> StateMachine for Encoded<S> {
 
     fn raised_limit(&self) -> u32 {
         self.edition.state_limit
+    }
+
+    #[inline]
+    fn room_for_responses(&self) -> usize {
+        if self.has_ceiling() { self.room_below_ceiling() } else { usize::MAX }
+    }
+
+    fn waits_for_room(&self) -> bool {
+        self.has_undone_due
     }
 
     fn council(&self) -> Option<Members> {
@@ -416,6 +443,7 @@ impl<S: State> StateMachine for Encoded<S> {
         self.inner.set_group_version(edition.version);
         self.effects.note_restore();
         self.edition = edition;
+        self.has_undone_due = false;
         self.pieces.clear();
         self.pieces.shrink();
         self.pieces.extend(pieces).map_err(|_| Malformed)

@@ -6,6 +6,7 @@
 //! A leader sees what a command does only when it applies it. So its log gets no more commands at once than the reserve has room for.
 //!
 //! Only the member that a client asks decides this. Members measure at different times, so none holds another one to its own view.
+//! What passes the reserve of a board all the same meets the [ceiling](super::ceiling).
 
 use super::encoded::Encoded;
 use super::frames::Checksum;
@@ -16,8 +17,8 @@ use crate::bounded::List;
 use crate::codec::Count;
 use crate::id::{ClientId, EntryId, Term};
 use crate::limits::{COMMAND, IS_INLINE, LONGEST_SNAPSHOT};
-use crate::replica::{Outcome, Replica, client_behind};
-use crate::state_machine::Position;
+use crate::replica::{Outcome, Replica};
+use crate::state_machine::{Position, StateMachine};
 use crate::time::{Instant, Span};
 use core::cmp::Ordering;
 
@@ -53,24 +54,24 @@ pub(super) enum Room {
 }
 
 /// The bytes of a state's encoding. One that cannot be encoded counts as the longest.
-pub(super) fn size_of_state(state: &impl State) -> usize {
+pub(super) fn size_of_state(state: &impl StateMachine) -> usize {
     let mut count = Count::default();
     state.snapshot(&mut count).map_or(usize::MAX, |()| count.0)
 }
 
-fn checksum_of(state: &impl State) -> u64 {
+pub(super) fn checksum_of(state: &impl State) -> u64 {
     let mut sum = Checksum::NEW;
     let _ = state.snapshot(&mut sum);
     sum.0
 }
 
 impl Context<'_> {
-    /// Whether a state that is too large has room for a command of this session in an entry of this term.
+    /// Whether a state that is too large has room for a client's command in an entry of this term.
     #[cold]
     pub(super) fn room_for<S: State>(
         &mut self,
         replica: &Replica<Encoded<S>>,
-        (session, term): (ClientId, Term),
+        (client, term): (ClientId, Term),
         bytes: &[u8],
     ) -> Room {
         let Some(command) = &Encoded::<S>::decode(bytes) else {
@@ -86,7 +87,7 @@ impl Context<'_> {
                 let entry = EntryId::new(term, last.entry.index.next());
                 let stamp = replica.time(self.now).plus(1);
                 let at = Position { entry, stamp };
-                self.try_out(replica, (session, at), command)
+                self.try_out(replica, (client, at), command)
             }
         };
         match change {
@@ -133,12 +134,12 @@ impl Context<'_> {
         command.saturating_add(AROUND_COMMAND).max(reserve)
     }
 
-    /// Compares the size of a state after a command with its size before. A response for which no snapshot has room counts as growth.
+    /// Compares the size of a state after a command with its size before.
     #[inline(never)]
     fn try_out<S: State>(
         &mut self,
         replica: &Replica<Encoded<S>>,
-        (session, at): (ClientId, Position),
+        (client, at): (ClientId, Position),
         command: &S::Command,
     ) -> Ordering {
         let state = &replica.state().inner;
@@ -147,8 +148,7 @@ impl Context<'_> {
         let mut saved = List::<u8, LONGEST_SNAPSHOT>::new();
         let is_saved = state.snapshot(&mut saved).is_ok();
         let mut clone = state.clone();
-        let client = client_behind(session).unwrap_or(session);
-        let response = Count::of(&clone.apply_for(client, at, command));
+        clone.apply_for(client, at, command);
         let after = size_of_state(&clone);
         // If the state has changed, the clone shares its memory. Restoring the clone then restores the state too.
         if is_saved && checksum_of(state) != checksum && clone.restore(&saved).is_ok() {
@@ -159,10 +159,7 @@ impl Context<'_> {
             next_at: self.now.mono.after(PAUSE.times(mebibytes as u64)),
             has_spoiled_state: checksum_of(state) != checksum,
         };
-        let freed = before.saturating_add(replica.bytes_of_response(session));
-        let added = after.saturating_add(response).saturating_sub(freed);
-        let would_overflow = !replica.overflows() && !replica.has_room_for(added);
-        if self.waiting.trials.has_spoiled_state || would_overflow {
+        if self.waiting.trials.has_spoiled_state {
             return Ordering::Greater;
         }
         after.cmp(&before)

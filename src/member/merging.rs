@@ -187,7 +187,7 @@ impl<M: Mode<State: Mergeable>> Merging<M> {
         )?;
         while let Some(client) = kept.answered.pop() {
             if let Some(to) = callers.remove(&client) {
-                cx.respond(to, degraded.answer(client).cloned());
+                cx.respond(to, degraded.answer(client).cloned().into());
             }
         }
         Ok(())

@@ -84,6 +84,7 @@ mod answers;
 mod background;
 mod backup;
 mod buffers;
+mod ceiling;
 pub mod client;
 #[cfg(feature = "alloc")]
 mod commits;

@@ -3,6 +3,7 @@
 //! A query has no effect, so it needs neither a session nor a ticket, and any member answers it. A linearizable one waits for a
 //! [read](super::reads) that begins after it has arrived. With an earlier read, its answer could lack a command that was answered in between.
 
+use super::ceiling::Effect;
 use super::encoded::{Encoded, SharedCommand};
 use super::mode::Context;
 use super::requests::{Caller, Guarantee, Reply, Unfit};
@@ -125,7 +126,7 @@ impl Context<'_> {
 
     fn answer_query(&mut self, to: Caller, state: &impl State, bytes: &[u8]) {
         match response_of(state, bytes) {
-            Ok(response) => self.respond(to, Some(response)),
+            Ok(response) => self.respond(to, Effect::Done(response)),
             Err(why) => _ = self.answer(to, encoding!(Reply::Rejected, why)),
         }
     }

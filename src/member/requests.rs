@@ -4,6 +4,7 @@
 //! its response.
 
 use super::buffers::Encoding;
+use super::ceiling::Effect;
 use super::keys::hash;
 use super::tickets::Ticket;
 use super::{Config, Keys, PublicKey};
@@ -136,8 +137,8 @@ pub(super) struct MemberList {
 /// What has become of a request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum Verdict<R> {
-    /// The log has the command. It has no response if its bytes were invalid.
-    Applied(Option<R>),
+    /// The log has the command.
+    Applied(Effect<R>),
     /// The command has taken effect, but its response does not fit into a frame.
     TooLong,
     /// What the charter has said, if it has not accepted a command.

@@ -124,7 +124,7 @@ pub use packet::Packet;
 pub use recovery::RecoverError;
 pub(crate) use session::client_behind;
 pub use session::{Outcome, session_of};
-pub(crate) use size::MEMBER_IN_ROSTER;
+pub(crate) use size::{EMPTY_SESSION, MEMBER_IN_ROSTER};
 pub use witness::Witness;
 
 use crate::hlc::{self, Clock, Stamp};

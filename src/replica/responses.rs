@@ -1,8 +1,8 @@
 //! The allowance for the responses in a snapshot.
 //!
 //! A snapshot contains each client's last response, and no command removes one. So clients that get long responses and never return would
-//! make a state too large for good. When the responses exceed their allowance, snapshots leave the oldest out. The sessions stay, so no
-//! command takes effect twice. A member that began from such a snapshot can only say that the command is
+//! make a state too large for good. When the responses exceed their allowance or the room below a ceiling, snapshots leave the oldest out.
+//! The sessions stay, so no command takes effect twice. A member that began from such a snapshot can only say that the command is
 //! [superseded](super::Outcome::Superseded); the others still have the response in memory.
 //!
 //! All members leave the same responses out from the same entry on, because the members of a hybrid group must write equal snapshots.
@@ -45,7 +45,7 @@ impl Allowance {
 
     /// The response of this session, unless snapshots leave it out.
     #[inline]
-    pub(super) fn covered<R>(self, session: &Session<R>) -> Option<&R> {
+    fn covered<R>(self, session: &Session<R>) -> Option<&R> {
         session.response.as_ref().filter(|_| session.used >= self.since)
     }
 
@@ -56,14 +56,15 @@ impl Allowance {
         }
     }
 
+    /// Whether the responses have more bytes than they may, or than the `room` that the state leaves.
     #[inline]
-    pub(super) const fn is_exceeded(self) -> bool {
-        self.used > self.most
+    pub(super) const fn is_exceeded(self, room: usize) -> bool {
+        self.used > self.most || self.used as usize > room
     }
 
     /// Whether so much is left out that the next search is far away.
-    pub(super) const fn is_half_free(self) -> bool {
-        self.used <= self.most / 2
+    pub(super) const fn is_half_free(self, room: usize) -> bool {
+        self.used <= self.most / 2 && !self.is_exceeded(room)
     }
 }
 

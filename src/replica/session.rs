@@ -151,6 +151,7 @@ impl<R: Codec> Sessions<R> {
             Body::Change | Body::Roster(_) => {}
             Body::Due(command) => {
                 state.apply(at, command);
+                self.keep_allowance(state, kept.is_some(), at.entry.index);
             }
             Body::Request(Request::Open { client }) => {
                 self.drop_left_out(*client, at.entry.term.epoch(), kept);
@@ -168,24 +169,30 @@ impl<R: Codec> Sessions<R> {
                     self.allowance.add(&response);
                     session.answer(*sequence, response, at.entry.index);
                 }
-                if self.allowance.is_exceeded() {
-                    self.leave_responses_out(state.rules_number(), kept.is_some(), at.entry.index);
-                }
+                self.keep_allowance(state, kept.is_some(), at.entry.index);
             }
         }
         None
     }
 
-    /// Leaves the oldest responses out of snapshots, until half of their [allowance](super::responses) is free.
-    /// Programs with rules 7 store all, and so do those of a hybrid group without a number.
-    #[cold]
-    fn leave_responses_out(&mut self, rules: Option<RulesNumber>, has_liars: bool, at: Index) {
-        if !rules.map_or(!has_liars, |it| it >= RulesNumber::EIGHTH) {
-            return;
+    /// Keeps the responses within their [allowance](super::responses). Programs with rules 7 store all, and so do those of a hybrid group
+    /// without a number.
+    #[cfg_attr(feature = "alloc", inline(always))]
+    fn keep_allowance(&mut self, state: &impl StateMachine, has_liars: bool, at: Index) {
+        let room = state.room_for_responses();
+        if self.allowance.is_exceeded(room)
+            && state.rules_number().map_or(!has_liars, |it| it >= RulesNumber::EIGHTH)
+        {
+            self.leave_responses_out(room, at);
         }
+    }
+
+    /// Leaves the oldest responses out of snapshots, until half of their allowance is free and they fit that room.
+    #[cold]
+    fn leave_responses_out(&mut self, room: usize, at: Index) {
         let end = at.next().number();
         let mut age = end;
-        while age > 0 && !self.allowance.is_half_free() {
+        while age > 0 && !self.allowance.is_half_free(room) {
             age /= 2;
             let since = Index::new(end.saturating_sub(age));
             for session in self.table.values().filter(|it| it.used < since) {
@@ -318,11 +325,6 @@ impl<R: Codec> Sessions<R> {
 
     pub(super) fn get(&self, client: ClientId) -> Option<&Session<R>> {
         self.table.get(&client)
-    }
-
-    /// The last response of a session, unless snapshots leave it out.
-    pub(super) fn stored_response(&self, client: ClientId) -> Option<&R> {
-        self.allowance.covered(self.table.get(&client)?)
     }
 
     pub(super) fn len(&self) -> usize {

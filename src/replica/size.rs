@@ -9,18 +9,18 @@
 //! 4. No command can remove the responses in sessions, so those have [an allowance](super::responses) of their own.
 //! 5. Sessions open and nodes join while the state is too large. So a board also keeps the room for those that may still come.
 //!
-//! One command can still pass the whole reserve, above all on a board. The state then [overflows](Replica::overflows), and the rest of the
-//! log is kept for commands that shrink it. If the log fills up first, a program with room for longer snapshots lets the group go on.
+//! One command can still pass the whole reserve. A group of `Member`s with boards undoes such a command, once it has a ceiling. Any other state
+//! then [overflows](Replica::overflows), and the rest of the log is kept for commands that shrink it. If the log fills up first, a program with
+//! room for longer snapshots lets the group go on.
 //!
 //! **Rejected designs**
 //!
-//! - *Undoing each command that passes the limit.* Every member would copy and encode its state for every command.
+//! - *Undoing commands in every group.* Every member would copy and encode its state for every command, which is cheap only for a small one.
 //! - *A reserve of a few times the configured limit.* Many clients at once pass it, and each election then uses up some of the log.
 
 use super::{Output, Replica};
-use crate::codec::Count;
 use crate::event::Event;
-use crate::id::{ClientId, Index};
+use crate::id::Index;
 use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
 use crate::machine::Outbox;
 use crate::state_machine::StateMachine;
@@ -35,7 +35,7 @@ const LONGEST_PAUSE: usize = 20;
 /// By how many bytes an entry is assumed to grow the state at most.
 const GROWTH: usize = 1 << 10;
 /// The bytes of a session without its response.
-const SESSION: usize = 25;
+pub(crate) const EMPTY_SESSION: usize = 25;
 /// The most bytes of a member in the roster. The members of a hybrid group are not there.
 pub(crate) const MEMBER_IN_ROSTER: usize = 49;
 const NEVER: Index = Index::new(u64::MAX);
@@ -136,7 +136,8 @@ impl<S: StateMachine> Replica<S> {
         if !IS_INLINE || self.size.reserved.is_none() {
             return limits.snapshot;
         }
-        let sessions = limits.sessions.saturating_sub(self.sessions.len()).saturating_mul(SESSION);
+        let sessions =
+            limits.sessions.saturating_sub(self.sessions.len()).saturating_mul(EMPTY_SESSION);
         let slots = if self.raft.has_liars() { 0 } else { limits.members };
         let members = slots.saturating_sub(self.roster.len()).saturating_mul(MEMBER_IN_ROSTER);
         limits.snapshot.saturating_sub(sessions).saturating_sub(members)
@@ -195,11 +196,6 @@ impl<S: StateMachine> Replica<S> {
             && unapplied >= self.raft.config().limits.entries / 2;
         let all = (self.size.room as usize).checked_div(each).unwrap_or(0).max(1);
         if is_far_behind { 0 } else { all.saturating_sub(unapplied) }
-    }
-
-    /// The bytes that a snapshot has for the last response of a session.
-    pub(crate) fn bytes_of_response(&self, session: ClientId) -> usize {
-        self.sessions.stored_response(session).map_or(0, Count::of)
     }
 
     /// Whether an attempt at a snapshot would only repeat one that has failed.
@@ -297,7 +293,7 @@ impl<S: StateMachine> Replica<S> {
         let limit = self.most_without_reserve();
         self.size.level = match size {
             None => Level::Overflowing,
-            Some(it) if it > limit => Level::TooLarge,
+            Some(it) if it > limit || self.state.waits_for_room() => Level::TooLarge,
             Some(it) if it >= (limit / 5).saturating_mul(4) => Level::Large,
             Some(_) => Level::Low,
         };

@@ -17,13 +17,14 @@
 #[cfg(test)]
 mod tests;
 
-pub use super::edition::{Edition, Numbers};
+pub use super::edition::{Edition, NO_CEILING, Numbers};
 
 use super::{Policy, RulesNumber};
 use crate::bounded::{List, Map};
 use crate::id::{Members, Slot};
 use crate::limits::MOST;
 use crate::time::{Instant, Span};
+use core::ops::RangeInclusive;
 
 /// For so many rounds without an answer of some member, a raise is still expected.
 const PATIENCE: u32 = 3;
@@ -169,6 +170,8 @@ pub struct Agreement<P> {
     policy: Policy,
     /// The most that this member can work with.
     most: Edition,
+    /// It decrees no lower ceiling, whatever a liar answers.
+    lowest_ceiling: u32,
     /// What the state had at the last call of [`settle`](Self::settle).
     edition: Edition,
     /// `None` unless this member wants more.
@@ -192,6 +195,7 @@ impl<P: Clone> Agreement<P> {
             me,
             policy,
             most: RulesNumber::NEWEST.into(),
+            lowest_ceiling: NO_CEILING,
             edition: Edition::default(),
             round: None,
             decrees: Map::new(),
@@ -223,9 +227,18 @@ impl<P: Clone> Agreement<P> {
         self
     }
 
+    /// The same for a member that agrees to these ceilings.
+    #[must_use]
+    pub const fn with_ceilings(mut self, ceilings: &RangeInclusive<u32>) -> Self {
+        self.lowest_ceiling = *ceilings.start();
+        self.most.ceiling = *ceilings.end();
+        self
+    }
+
     /// Forgets all answers and decrees, because the slots have other owners now.
     pub fn renumber(&mut self, me: Slot) {
-        *self = Self { most: self.most, edition: self.edition, ..Self::new(me, self.policy) };
+        let Self { most, lowest_ceiling, edition, policy, .. } = *self;
+        *self = Self { most, lowest_ceiling, edition, ..Self::new(me, policy) };
     }
 
     /// Says that the programs of all members know this edition, and that no higher one is wanted. So no silent member holds it back.
@@ -243,7 +256,7 @@ impl<P: Clone> Agreement<P> {
     #[must_use]
     #[inline]
     pub fn is_settled(&self, edition: Edition) -> bool {
-        self.edition == edition && (self.most == edition || self.knows() == edition)
+        self.edition == edition && (self.most == edition || !self.knows().exceeds(edition))
     }
 
     /// When to call [`settle`](Self::settle) even if nothing happens.
@@ -304,7 +317,7 @@ impl<P: Clone> Agreement<P> {
         self.decrees.retain(|from, it| {
             it.to.exceeds(group.edition) && now < it.until && group.members.contains(*from)
         });
-        if self.knows() == self.edition {
+        if !self.knows().exceeds(self.edition) {
             self.round = None;
             self.held_by = HeldBy::default();
             return Settled { messages: List::new(), risen };
@@ -376,8 +389,12 @@ impl<P: Clone> Agreement<P> {
             state_limit: round
                 .known_by(asked, needed, |it| it.state_limit)?
                 .min(self.most.state_limit),
+            ceiling: round
+                .known_by(asked, needed, |it| it.ceiling)?
+                .min(self.most.ceiling)
+                .max(self.lowest_ceiling),
         };
-        let to = Some(agreed.join(group.edition)).filter(|it| *it != group.edition)?;
+        let to = Some(agreed.join(group.edition)).filter(|it| it.exceeds(group.edition))?;
         round.has_decreed = true;
         let signed = self.decrees.get(&self.me).filter(|it| it.to == to);
         let proof = signed.map_or_else(|| sign(to), |it| it.proof.clone());

@@ -17,6 +17,8 @@ const KEPT: [(&str, &str); 13] = [
     ("*", "IS_DETACHED"),
     // Only the wrapper of a `Member` has such a limit, and it is the outermost.
     ("*", "raised_limit"),
+    ("*", "room_for_responses"),
+    ("*", "waits_for_room"),
     // It is hidden. Only the charter of a `Member` has it, and nothing wraps that.
     ("*", "council_epoch"),
     // A `Member` asks the user's state itself. The other two run only in servers, which ask `Service::answer`.

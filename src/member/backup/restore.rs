@@ -87,6 +87,8 @@ impl First {
         replica.begin_group(at, |it| {
             // No member of the new group completes a merge that was under way.
             it.pieces.clear();
+            // No board founds a group from a backup.
+            it.drop_ceiling();
             Ok::<_, BackupError>(())
         })?;
         let mut snapshot = Vec::new();

@@ -25,6 +25,7 @@ mod signed;
 pub use pool::Pool;
 
 use super::buffers::{Encoding, bytes_of};
+use super::ceiling::Effect;
 use super::encoded::CommandBytes;
 use super::requests::{Ask, Attempt, CRITICAL, Change, Reply, Unfit, Verdict};
 use super::{Bytes, Config, ConfigError, Keys, NoKeys, PublicKey, State};
@@ -187,6 +188,7 @@ pub enum Refusal {
     /// have a program with rules 7, which takes no queries.
     TooNew,
     /// The state is larger than [its limit](Config::with_state_limit), and the command does not [shrink](crate::StateMachine::shrinks_state) it.
+    /// Or the state would have fitted no snapshot of a board after the command.
     /// A hybrid group of boards also refuses a change of its members while its state fits no snapshot.
     StateTooLarge,
     /// Too few of the nodes that would be the members of a hybrid group have answered, so the change would stop the group.
@@ -204,7 +206,7 @@ impl fmt::Display for Refusal {
             Self::NoQuorum => "the command needs a quorum, or the member has taken all changes that it may without one; ask again when more members run",
             Self::Invalid => "the members cannot decode the command; give them and the client the same state machine",
             Self::TooNew => "the request needs a higher version than the group has; upgrade and start the members that `Member::upgrade_held_by` names; if one of them is lost, start the others with `Config::with_upgrades(Policy::Force)`",
-            Self::StateTooLarge => "the state is larger than its limit; send commands that remove something from it, or give all members a higher limit with `Config::with_state_limit`",
+            Self::StateTooLarge => "the state is larger than its limit, or would be; send commands that remove something from it, or give all members a higher limit with `Config::with_state_limit`",
             Self::WouldStop => "after this change no quorum would run; start the members that are down, or remove those first; a new node must run with the key that you give, and with this release",
             Self::TooLong => "the command is longer than `Config::longest_command`; send a shorter one, or found the group with larger frames",
             Self::NoQuery => "the members do not answer this query; let `StateMachine::answer_query` return a response for it, and build boards with QUORATE_QUERIES",
@@ -236,7 +238,9 @@ impl Unfit {
 impl<R> Verdict<R> {
     fn outcome(self, done: fn(R) -> Outcome<R>) -> Outcome<R> {
         match self {
-            Self::Applied(response) => response.map_or(Outcome::Refused(Refusal::Invalid), done),
+            Self::Applied(Effect::Done(response)) => done(response),
+            Self::Applied(Effect::Skipped) => Outcome::Refused(Refusal::Invalid),
+            Self::Applied(Effect::Undone) => Outcome::Refused(Refusal::StateTooLarge),
             Self::TooLong => Outcome::ResponseTooLong,
             Self::Said(Answer::Noted) => Outcome::Changed,
             Self::Said(answer) => Outcome::Refused(Refusal::Council(answer)),

@@ -24,7 +24,6 @@ use crate::member::requests::{
 };
 use crate::member::{Config, Keys, State};
 use crate::pbft::CLIENT;
-use crate::replica::session_of;
 
 /// The clients that wait.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
@@ -263,7 +262,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 Room::Lacking
             }
             [Command::Whole(bytes)] if client != OPERATOR => {
-                cx.room_for(replica, (session_of(client), self.group.opening().term()), bytes)
+                cx.room_for(replica, (client, self.group.opening().term()), bytes)
             }
             _ => Room::Enough,
         }

@@ -7,6 +7,7 @@ use crate::bounded::List;
 use crate::group::CertifiedState;
 use crate::limits::MAY_QUERY;
 use crate::member::buffers::Encoding;
+use crate::member::ceiling::Effect;
 use crate::member::encoded::Encoded;
 use crate::member::mode::Context;
 use crate::member::queries::response_of;
@@ -32,7 +33,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
     pub(super) fn serve_query(&mut self, to: Caller, query: &[u8], cx: &mut Context<'_>) {
         // Without an answer the client repeats its query.
         let Some(response) = self.certified_response(query, cx) else { return };
-        let verdict = response.map_or_else(Verdict::Unfit, |it| Verdict::Applied(Some(it)));
+        let verdict = response.map_or_else(Verdict::Unfit, |it| Verdict::Applied(Effect::Done(it)));
         let ring = &self.host.ring;
         let request = name_of_query::<K>(ring.scope.configuration, to.attempt, query);
         let mut sign = |verdict: Encoding<'_>| {

@@ -22,6 +22,7 @@ use crate::limits::{BOARD_CHUNK, Limits, MOST, PAYLOAD, PROOF, by_backend};
 use crate::member::config::{require, slot_among};
 use crate::member::encoded::Encoded;
 use crate::member::frames::Fragments;
+use crate::member::mode::Drive;
 use crate::member::mode::{Context, Own};
 use crate::member::records::{Kind, Records};
 use crate::member::requests::{DECREE, identity};
@@ -223,7 +224,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             former: None,
             #[cfg(feature = "alloc")]
             job: None,
-            agreement: own.config.agreement::<S, _>(me),
+            agreement: own.config.agreement::<S, _>(me, Self::MEMBER_IN_SNAPSHOT),
             errands: Errands::default(),
             fragments: Fragments::new(),
             group: Group::around(log::replica(raft, state), members, me),

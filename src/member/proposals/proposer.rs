@@ -5,6 +5,7 @@ use super::queue::Queue;
 use super::{Heard, Message, Offer, leader};
 use crate::codec::Codec;
 use crate::id::{ClientId, EntryId, Index, Slot, Term};
+use crate::member::ceiling::Effect;
 use crate::member::client::{Outcome, Refusal};
 use crate::member::encoded::{Encoded, SharedCommand};
 use crate::member::mode::{Context, Own, ResponseOf};
@@ -316,17 +317,19 @@ impl Proposer {
             else {
                 return false;
             };
-            let refusal =
-                if replica.is_too_large() { Refusal::StateTooLarge } else { Refusal::Unavailable };
+            let outcome = match core::mem::replace(response, Effect::Skipped) {
+                Effect::Done(response) => Outcome::Done(response),
+                Effect::Skipped if !replica.is_too_large() => {
+                    Outcome::Refused(Refusal::Unavailable)
+                }
+                Effect::Skipped | Effect::Undone => Outcome::Refused(Refusal::StateTooLarge),
+            };
             // The session will never apply a lower number.
             while self.queue.oldest() < number {
                 self.end_oldest(mode, Outcome::Refused(Refusal::Unavailable));
             }
             if self.queue.oldest() == number {
-                self.end_oldest(
-                    mode,
-                    response.take().map_or(Outcome::Refused(refusal), Outcome::Done),
-                );
+                self.end_oldest(mode, outcome);
             }
             true
         });

@@ -8,6 +8,7 @@ use crate::id::{EntryId, Index, Slot};
 use crate::member::config::slot_among;
 use crate::member::encoded::Encoded;
 use crate::member::frames::Fragments;
+use crate::member::mode::Drive;
 use crate::member::mode::{Own, Run};
 use crate::member::records::{Kind, Records};
 use crate::member::{Config, RecoverError, State, log};
@@ -82,7 +83,7 @@ impl<S: State> Raft<S> {
     ) -> Self {
         Self {
             gate,
-            agreement: own.config.agreement::<S, _>(book.slot),
+            agreement: own.config.agreement::<S, _>(book.slot, Self::MEMBER_IN_SNAPSHOT),
             compared: Compared::new(raft.term()),
             replica: log::replica(raft, state),
             book,

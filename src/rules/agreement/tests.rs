@@ -7,7 +7,7 @@ const NEWEST: RulesNumber = RulesNumber::NEWEST;
 type Message = super::Message<()>;
 
 const fn numbers(rules: u8) -> Numbers {
-    Numbers { version: 1, rules, state_limit: 0 }
+    Numbers { version: 1, rules, state_limit: 0, ceiling: NO_CEILING }
 }
 
 const fn decree(rules: u8) -> Message {
@@ -132,4 +132,30 @@ fn rounds_grow_until_a_distant_member_answers_in_time() {
         *length = member.0.deadline().unwrap().since(member.1).as_millis();
     }
     assert_eq!(lengths, [2_000, 4_000, 8_000, 16_000, 16_000, 16_000]);
+}
+
+/// The ceiling that a member with room for 4,000 bytes decrees after these answers. The group was founded with room for 1,000.
+fn ceiling_after(answers: [u32; 3]) -> u32 {
+    let mut member = Member::new(Policy::Raise);
+    member.0 = member.0.with_ceilings(&(1_000..=4_000));
+    for _ in 0..2 {
+        let round = member.ask();
+        for (from, ceiling) in (1..).zip(answers) {
+            let knows = Numbers { ceiling, ..numbers(NEWEST.number()) };
+            member.hear(from, Message::Answer { round, knows });
+        }
+    }
+    let [Message::Decree { to, .. }] = member.settle(RulesNumber::FIRST)[..] else {
+        panic!("all have answered twice");
+    };
+    assert!(member.settle(NEWEST).is_empty(), "a ceiling is no reason for a raise");
+    assert_eq!(member.0.deadline(), None);
+    to.ceiling
+}
+
+#[test]
+fn the_ceiling_is_that_of_the_smallest_snapshot_unless_a_liar_asks_for_less() {
+    assert_eq!(ceiling_after([NO_CEILING; 3]), 4_000);
+    assert_eq!(ceiling_after([NO_CEILING, 3_000, 8_000]), 3_000);
+    assert_eq!(ceiling_after([4_000, 4_000, 0]), 1_000);
 }

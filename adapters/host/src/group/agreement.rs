@@ -1,7 +1,7 @@
 //! The servers' form of the core's [agreement](quorate::__private::agreement): the bytes of its messages, and its figures.
 
 use crate::signing::Signature;
-use quorate::__private::agreement::{self, Numbers};
+use quorate::__private::agreement::{self, NO_CEILING, Numbers};
 use quorate::id::{Members, Slot};
 use quorate::time::Span;
 use serde::{Deserialize, Serialize};
@@ -55,7 +55,7 @@ pub(crate) fn encode(message: Message) -> Vec<u8> {
 pub(crate) fn decode(bytes: &[u8]) -> Option<Message> {
     let (wire, rest) = postcard::take_from_bytes(bytes.strip_prefix(MARK)?).ok()?;
     let version = rest.first_chunk().map_or(1, |it| u32::from_le_bytes(*it).max(1));
-    let numbers = |rules| Numbers { version, rules, state_limit: 0 };
+    let numbers = |rules| Numbers { version, rules, state_limit: 0, ceiling: NO_CEILING };
     Some(match wire {
         Wire::Question { round } => Message::Question { round },
         Wire::Answer { round, knows } => Message::Answer { round, knows: numbers(knows) },
@@ -96,7 +96,7 @@ mod tests {
     #[test]
     fn a_message_keeps_its_rules_and_its_version() {
         for version in [1, 2, u32::MAX] {
-            let numbers = Numbers { version, rules: u8::MAX, state_limit: 0 };
+            let numbers = Numbers { version, rules: u8::MAX, state_limit: 0, ceiling: NO_CEILING };
             for message in [
                 Message::Question { round: 7 },
                 Message::Answer { round: 7, knows: numbers },

@@ -9,6 +9,7 @@ pub use lies::{false_notes, false_points, false_time};
 use crate::codec::Codec;
 use crate::group::Answer;
 use crate::id::NodeId;
+use crate::member::ceiling::Effect;
 use crate::member::frames::{Fragments, Head};
 use crate::member::requests::Verdict;
 use crate::member::sandbox::Tamper;
@@ -93,7 +94,7 @@ impl Tamper for Liar {
             _ => return Vec::new(),
         };
         let verdicts = [
-            Verdict::Applied(Some(0_u64)),
+            Verdict::Applied(Effect::Done(0_u64)),
             Verdict::Void,
             Verdict::Last(u64::MAX),
             Verdict::Last(0),

@@ -1,0 +1,133 @@
+//! No command takes the state of a group with boards beyond what their snapshots hold.
+//!
+//! A state that fits no snapshot keeps the log from being compacted, and elections then fill the log until the group stands still. The
+//! [refusals](super::growth) of a leader cannot prevent that on a board: one command can be larger than the whole reserve, and critical
+//! commands do not pass through the leader. So every member decides when it applies the command:
+//!
+//! 1. With each raise of their edition, the members agree on a *ceiling*. It is the room for the state in the smallest of their snapshots,
+//!    beside all sessions and members that the group may get. Every group raises its edition once after its founding.
+//! 2. A member undoes a command that has grown the state beyond the ceiling. Its response is [`Effect::Undone`].
+//! 3. Snapshots leave out the responses for which the rest of the ceiling has no room.
+//!
+//! The ceiling is part of the state, so all members undo the same commands, whatever their backend. A group without boards has none,
+//! because undoing needs a clone of the state for each command.
+
+use super::encoded::{Command, Encoded};
+use super::growth::{checksum_of, size_of_state};
+use super::{Config, State};
+use crate::codec::{Codec, Malformed, NoRoom, Sink};
+use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
+use crate::replica::EMPTY_SESSION;
+use crate::rules::agreement::NO_CEILING;
+use crate::state_machine::Position;
+use core::ops::RangeInclusive;
+
+/// The most bytes of a snapshot's position, configuration and lengths.
+const HEAD: usize = 57;
+/// No board has a longer snapshot.
+const LONGEST_ON_BOARD: usize = 1 << 20;
+
+/// What has become of a command in the log.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) enum Effect<R> {
+    /// Its bytes were no command of the user.
+    Skipped,
+    Done(R),
+    /// It would have grown the state beyond the ceiling.
+    Undone,
+}
+
+impl<R> From<Option<R>> for Effect<R> {
+    #[inline]
+    fn from(response: Option<R>) -> Self {
+        response.map_or(Self::Skipped, Self::Done)
+    }
+}
+
+/// The first two variants have the encoding of an `Option`, which programs with rules 7 read.
+impl<R: Codec> Codec for Effect<R> {
+    #[inline]
+    fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        match self {
+            Self::Skipped => 0_u8.encode(sink),
+            Self::Done(response) => 1_u8.encode(sink).and_then(|()| response.encode(sink)),
+            Self::Undone => 2_u8.encode(sink),
+        }
+    }
+
+    #[inline]
+    fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
+        match u8::decode(bytes)? {
+            0 => Ok(Self::Skipped),
+            1 => R::decode(bytes).map(Self::Done),
+            2 => Ok(Self::Undone),
+            _ => Err(Malformed),
+        }
+    }
+}
+
+impl Config {
+    /// The ceilings to which this member agrees. Every member has room for a snapshot of the founding's limit, so a liar cannot ask for less.
+    pub(super) fn ceilings(&self, each_member: usize) -> RangeInclusive<u32> {
+        let limits = self.limits();
+        let sessions = limits.sessions.saturating_mul(EMPTY_SESSION);
+        let members = limits.members.saturating_mul(each_member);
+        let around = HEAD.saturating_add(sessions).saturating_add(members);
+        let within = |snapshot: usize| match u32::try_from(snapshot.saturating_sub(around)) {
+            Ok(ceiling) if snapshot <= LONGEST_ON_BOARD => ceiling,
+            _ => NO_CEILING,
+        };
+        let highest = if IS_INLINE { within(LONGEST_SNAPSHOT) } else { NO_CEILING };
+        within(limits.snapshot)..=highest
+    }
+}
+
+impl<S: State> Encoded<S> {
+    #[inline(always)]
+    pub(super) const fn has_ceiling(&self) -> bool {
+        self.edition().ceiling != NO_CEILING
+    }
+
+    /// The bytes between the state and the ceiling.
+    #[inline(never)]
+    pub(super) fn room_below_ceiling(&self) -> usize {
+        (self.edition().ceiling as usize).saturating_sub(size_of_state(self))
+    }
+
+    /// Whether the state has grown from so many bytes to more than the ceiling.
+    fn has_outgrown(&self, before: usize) -> bool {
+        size_of_state(self) > before.max(self.edition().ceiling as usize)
+    }
+
+    /// Applies the command of an entry, unless that grows the state beyond the ceiling. A raise is never undone.
+    #[inline(never)]
+    pub(super) fn apply_below_ceiling(
+        &mut self,
+        at: Position,
+        entry: &Command,
+        apply: &dyn Fn(&mut S, &S::Command) -> S::Response,
+    ) -> Effect<S::Response> {
+        let is_bounded = self.has_ceiling() && !matches!(entry, Command::Raise(_));
+        let before = if is_bounded { size_of_state(self) } else { usize::MAX };
+        self.has_undone_due = false;
+        let Some(command) = self.complete(at, entry) else {
+            if self.has_outgrown(before) {
+                // The merge of this piece is lost, and its leader repeats it after a pause.
+                self.pieces.clear();
+            }
+            return Effect::Skipped;
+        };
+        let former = self.inner.clone();
+        let checksum = checksum_of(&former);
+        let response = apply(&mut self.inner, &command);
+        // A clone that shares the memory of the state has changed too, and cannot undo the command.
+        if self.has_outgrown(before) && !self.inner.has_failed() && checksum_of(&former) == checksum
+        {
+            self.inner = former;
+            self.has_undone_due = matches!(entry, Command::Due);
+            return Effect::Undone;
+        }
+        self.effects.note_command(at, command);
+        Effect::Done(response)
+    }
+}
