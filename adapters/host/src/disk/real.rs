@@ -73,7 +73,7 @@ impl RealDisk {
 
     /// Whether something else has deleted this file.
     fn has_lost(&self, file: &RealFile) -> bool {
-        file.file.metadata().is_ok_and(|it| it.nlink() == 0)
+        links_of(&file.file).is_ok_and(|it| it == 0)
             && self.linked().iter().any(|it| it.ptr_eq(&Arc::downgrade(&file.inode)))
     }
 }
@@ -159,6 +159,23 @@ impl Disk for RealDisk {
     fn sync_folder(&self) -> Result<(), Error> {
         self.folder.sync_all().map_err(|e| Error::new("sync", show(&self.path), e))
     }
+}
+
+/// The number of a file's links.
+///
+/// A node on Linux asks for nothing else. Once a process has read a file's timestamps, Linux 6.13 and later renew them with the next write
+/// (`Documentation/filesystems/multigrain-ts.rst`). That makes a short write and its fsync a third slower.
+fn links_of(file: &File) -> io::Result<u64> {
+    #[cfg(all(target_os = "linux", feature = "node"))]
+    {
+        use rustix::fs::{AtFlags, StatxFlags, statx};
+        if let Ok(it) = statx(file, c"", AtFlags::EMPTY_PATH, StatxFlags::NLINK)
+            && StatxFlags::from_bits_retain(it.stx_mask).contains(StatxFlags::NLINK)
+        {
+            return Ok(it.stx_nlink.into());
+        }
+    }
+    file.metadata().map(|it| it.nlink())
 }
 
 /// Creates a folder, and makes its name durable before anything is written into it.
