@@ -1,0 +1,453 @@
+//! What a group of boards does with due commands, merges, proposals and queries at its ceiling.
+//!
+//! `QUORATE_PROPOSALS=4 QUORATE_QUERIES=1 cargo test -p quorate-tests --no-default-features --features heapless --test inline_ceiling`
+#![cfg(not(feature = "alloc"))]
+
+use quorate::__private::agreement::{Agreement, Group, Message, NO_CEILING, Numbers};
+use quorate::__private::sandbox::{Note, Sandbox, SandboxKeys, TestKeys};
+use quorate::codec::{Codec, Malformed, NoRoom, Sink};
+use quorate::crdt::{Delta, Document};
+use quorate::group::Mergeable;
+use quorate::hlc::Stamp;
+use quorate::id::{Members, Slot};
+use quorate::limits::{BOARD, Limits, QUERIES};
+use quorate::member::client::{Outcome, Refusal, Request};
+use quorate::member::{Hybrid, Merging, Mode, Output, Raft};
+use quorate::rules::{Policy, RulesNumber};
+use quorate::time::{Instant, Span, Wall};
+use quorate::{Event, Position, StateMachine};
+use std::cell::Cell;
+
+/// A state with some padding, one lease, one task, and a document of counters.
+#[derive(Clone, PartialEq, Eq, Debug)]
+struct Store {
+    padding: u32,
+    /// The bytes that the due command adds. Zero stands for no such command.
+    task: u32,
+    held_until: Stamp,
+    /// The bytes that the next leader adds.
+    greeting: u32,
+    version: u32,
+    counters: Document<u64, ()>,
+}
+
+/// The bytes that the state has for each counter beside the document.
+const HISTORY: usize = 200;
+/// The bytes of a field that the second version adds.
+const FIELD: usize = 8;
+const NAMES: usize = 14;
+const LEASE: Span = Span::secs(600);
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[allow(clippy::large_enum_variant, reason = "without an allocator, a part must be inline")]
+enum Command {
+    Resize(u32),
+    Plan(u32),
+    Work,
+    Acquire,
+    Greet(u32),
+    Read,
+    Count(u64),
+    Merge(Delta<u64, ()>),
+}
+
+quorate::impl_codec!(enum Command {
+    0 => Resize(bytes),
+    1 => Plan(bytes),
+    2 => Work,
+    3 => Acquire,
+    4 => Greet(bytes),
+    5 => Read,
+    6 => Count(name),
+    7 => Merge(part),
+});
+
+thread_local! {
+    /// The version of the program that the members start with.
+    static RELEASE: Cell<u32> = const { Cell::new(1) };
+}
+
+impl Store {
+    fn names(&self) -> usize {
+        self.counters.places(&0).count()
+    }
+}
+
+impl StateMachine for Store {
+    type Command = Command;
+    /// Whether the command was granted.
+    type Response = bool;
+
+    const MEASURES_TIME: bool = true;
+
+    fn apply(&mut self, at: Position, command: &Command) -> bool {
+        match command {
+            Command::Resize(bytes) => self.padding = *bytes,
+            Command::Plan(bytes) => self.task = *bytes,
+            Command::Work if self.task > 0 => self.padding += std::mem::take(&mut self.task),
+            Command::Work => self.held_until = Stamp::ZERO,
+            Command::Acquire if at.stamp < self.held_until => return false,
+            Command::Acquire => self.held_until = at.stamp.after(LEASE),
+            Command::Greet(bytes) => self.greeting = *bytes,
+            Command::Read => return self.padding > 0,
+            Command::Count(name) => {
+                let change = self.counters.add(self.counters.dot_at(at), name, 1);
+                return change.and_then(|it| self.counters.join(&it)).is_ok();
+            }
+            Command::Merge(part) => return self.counters.join(part).is_ok(),
+        }
+        true
+    }
+
+    fn answer_query(&self, query: &Command) -> Option<bool> {
+        (*query == Command::Read).then_some(self.padding > 0)
+    }
+
+    fn due(&self) -> Option<(Stamp, Command)> {
+        if self.task > 0 {
+            return Some((Stamp::ZERO, Command::Work));
+        }
+        (self.held_until > Stamp::ZERO).then_some((self.held_until, Command::Work))
+    }
+
+    fn leader_changed(&mut self, _: Position) {
+        self.padding += std::mem::take(&mut self.greeting);
+    }
+
+    fn newest_version() -> u32 {
+        RELEASE.get()
+    }
+
+    fn set_group_version(&mut self, version: u32) {
+        self.version = version;
+    }
+
+    fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        (self.padding, self.task, self.held_until, self.greeting).encode(sink)?;
+        self.counters.encode(sink)?;
+        let field = if self.version > 1 { FIELD } else { 0 };
+        sink.put(&vec![7; self.padding as usize + self.names() * HISTORY + field])
+    }
+
+    fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
+        (self.padding, self.task, self.held_until, self.greeting) = Codec::decode(&mut bytes)?;
+        self.counters = Codec::decode(&mut bytes)?;
+        self.counters.raise_rules(RulesNumber::NEWEST);
+        Ok(())
+    }
+}
+
+impl Mergeable for Store {
+    type Place = u64;
+    type Data = ();
+
+    fn document(&self) -> &Document<u64, ()> {
+        &self.counters
+    }
+
+    fn document_mut(&mut self) -> &mut Document<u64, ()> {
+        &mut self.counters
+    }
+
+    fn may_diverge(command: &Command) -> bool {
+        matches!(command, Command::Count(_))
+    }
+
+    fn merge(part: Delta<u64, ()>) -> Command {
+        Command::Merge(part)
+    }
+}
+
+trait Board: Mode<State = Store, Keys: SandboxKeys> {}
+impl<M: Mode<State = Store, Keys: SandboxKeys>> Board for M {}
+type R = Raft<Store>;
+type H = Hybrid<Store, TestKeys>;
+
+const DONE: Outcome<bool> = Outcome::Done(true);
+const TOO_LARGE: Outcome<bool> = Outcome::Refused(Refusal::StateTooLarge);
+const SNAPSHOT: u32 = BOARD.snapshot as u32;
+
+fn on_a_large_stack(test: fn()) {
+    std::thread::Builder::new().stack_size(64 << 20).spawn(test).unwrap().join().unwrap();
+}
+
+fn empty() -> Store {
+    let counters = Document::with_rules(RulesNumber::NEWEST);
+    Store { padding: 0, task: 0, held_until: Stamp::ZERO, greeting: 0, version: 1, counters }
+}
+
+/// Four boards in four slots, which have agreed on their ceiling.
+fn founded<M: Board>() -> Sandbox<M> {
+    founded_with(Policy::Raise)
+}
+
+fn founded_with<M: Board>(policy: Policy) -> Sandbox<M> {
+    let config = Sandbox::<M>::config(4).with_limits(Limits { members: 4, ..BOARD });
+    let mut group = Sandbox::<M>::new(&config.with_upgrades(policy), empty(), 1).unwrap();
+    group.run(Span::secs(2));
+    group
+}
+
+fn ask<M: Board>(group: &mut Sandbox<M>, command: Command) -> Outcome<bool> {
+    group.ask(0, &Request::Normal(command)).unwrap()
+}
+
+fn ask_anew<M: Board>(group: &mut Sandbox<M>, command: Command) -> Outcome<bool> {
+    group.users[0] = group.new_user(0).unwrap();
+    ask(group, command)
+}
+
+fn restart_all<M: Board>(group: &mut Sandbox<M>) {
+    (0..group.hosts.len()).for_each(|at| group.start(at).unwrap());
+    group.run(Span::secs(1));
+}
+
+/// How many entries the group applies in this time.
+fn entries_in<M: Board>(group: &mut Sandbox<M>, time: Span) -> u64 {
+    let last = |it: &Sandbox<M>| it.members().map(|it| it.applied().entry.index.number()).max();
+    let before = last(group).unwrap();
+    group.run(time);
+    last(group).unwrap() - before
+}
+
+/// Uses all sessions, and takes the state to the ceiling. Returns its padding.
+fn fill<M: Board>(group: &mut Sandbox<M>) -> u32 {
+    (0..BOARD.sessions).for_each(|_| _ = ask_anew(group, Command::Read));
+    let mut padding = 0;
+    for step in (0..=SNAPSHOT.ilog2()).rev().map(|it| 1 << it) {
+        if ask(group, Command::Resize(padding + step)) == DONE {
+            padding += step;
+            assert_eq!(ask(group, Command::Resize(0)), DONE);
+        }
+    }
+    assert_eq!(ask(group, Command::Resize(padding)), DONE);
+    padding
+}
+
+/// Each restart takes entries, so a group that cannot compact its log stands still afterwards.
+#[track_caller]
+fn assert_outlasts_restarts<M: Board>(group: &mut Sandbox<M>) {
+    (0..BOARD.entries).for_each(|_| restart_all(group));
+    assert_eq!(ask_anew(group, Command::Resize(0)), DONE);
+}
+
+#[test]
+fn a_state_at_the_ceiling_fits_a_snapshot_with_all_members() {
+    on_a_large_stack(|| {
+        let group = &mut founded::<R>();
+        fill(group);
+        assert_outlasts_restarts(group);
+    });
+}
+
+fn raise_version<M: Board>() {
+    let group = &mut founded::<M>();
+    fill(group);
+    RELEASE.set(2);
+    restart_all(group);
+    group.run(Span::secs(2));
+    assert!(group.members().all(|it| it.group_version() == 2));
+    assert_outlasts_restarts(group);
+}
+
+#[test]
+fn a_full_raft_group_has_room_for_a_field_of_the_second_version() {
+    on_a_large_stack(raise_version::<R>);
+}
+
+#[test]
+fn a_full_hybrid_group_has_room_for_a_field_of_the_second_version() {
+    on_a_large_stack(raise_version::<H>);
+}
+
+#[test]
+fn a_full_group_has_room_for_a_few_bytes_of_the_next_leader() {
+    on_a_large_stack(|| {
+        let group = &mut founded::<R>();
+        fill(group);
+        assert_eq!(ask(group, Command::Greet(8)), DONE);
+        assert_outlasts_restarts(group);
+    });
+}
+
+/// Under its first rules the state has taken the room of two sessions that were never opened, and still fits a snapshot.
+#[test]
+fn sessions_do_not_overfill_a_state_that_was_above_the_ceiling_at_the_raise() {
+    on_a_large_stack(|| {
+        let padding = fill(&mut founded::<R>()) + 50;
+        let group = &mut founded_with::<R>(Policy::Keep);
+        assert_eq!(ask(group, Command::Resize(padding)), DONE);
+        group.config = group.config.clone().with_upgrades(Policy::Raise);
+        restart_all(group);
+        group.run(Span::secs(2));
+        assert!(group.members().all(|it| it.rules_number() == RulesNumber::NEWEST));
+        assert_eq!(ask(group, Command::Read), DONE);
+        (0..BOARD.sessions).for_each(|_| _ = ask_anew(group, Command::Read));
+        assert_outlasts_restarts(group);
+    });
+}
+
+/// The wall clocks of all members are set an hour ahead while a lease of ten minutes is held.
+fn keep_lease<M: Board>(task: u32) {
+    let group = &mut founded::<M>();
+    assert_eq!(ask(group, Command::Acquire), DONE);
+    assert_eq!(ask(group, Command::Plan(task)), DONE);
+    group.run(Span::secs(1));
+    let later = group.now.wall.unwrap().as_micros() + Span::secs(3_600).as_micros();
+    group.now.wall = Some(Wall::from_micros(later));
+    group.run(Span::secs(5));
+    assert_eq!(ask_anew(group, Command::Acquire), Outcome::Done(false), "with a task of {task}");
+}
+
+#[test]
+fn a_lease_in_a_raft_group_lasts_while_a_due_command_waits_for_room() {
+    on_a_large_stack(|| keep_lease::<R>(100));
+    on_a_large_stack(|| keep_lease::<R>(SNAPSHOT));
+}
+
+#[test]
+fn a_lease_in_a_hybrid_group_lasts_while_a_due_command_waits_for_room() {
+    on_a_large_stack(|| keep_lease::<H>(100));
+    on_a_large_stack(|| keep_lease::<H>(SNAPSHOT));
+}
+
+fn postpone_task<M: Board>() {
+    let group = &mut founded::<M>();
+    assert_eq!(ask(group, Command::Resize(2_000)), DONE);
+    group.notes = Some(Vec::new());
+    assert_eq!(ask(group, Command::Plan(2_500)), DONE);
+    group.run(Span::secs(1));
+    let is_report = |it: &(usize, Note<Store>)| {
+        matches!(it.1, Note::Output(Output::Event(Event::StateTooLarge { .. })))
+    };
+    assert!(group.notes.take().unwrap().iter().any(is_report));
+    restart_all(group);
+    group.run(Span::secs(70));
+    assert_eq!(entries_in(group, Span::secs(130)), 0);
+    assert!(group.members().all(|it| it.state().padding == 2_000));
+    assert_eq!(ask(group, Command::Resize(0)), DONE);
+    group.run(Span::secs(1));
+    assert!(group.members().all(|it| it.state().padding == 2_500));
+}
+
+#[test]
+fn a_due_command_waits_for_room_without_using_the_log() {
+    on_a_large_stack(postpone_task::<R>);
+    on_a_large_stack(postpone_task::<H>);
+}
+
+fn propose_too_much<M: Board>() {
+    let group = &mut founded::<M>();
+    for at in 0..group.hosts.len() {
+        group.notes = Some(Vec::new());
+        group.propose(at, &Command::Resize(SNAPSHOT)).unwrap();
+        group.propose(at, &Command::Read).unwrap();
+        group.run(Span::secs(1));
+        let outcomes = group.notes.take().unwrap().into_iter().filter_map(|it| match it.1 {
+            Note::Concluded(_, outcome, _) => Some(outcome),
+            _ => None,
+        });
+        assert_eq!(Vec::from_iter(outcomes), [TOO_LARGE, Outcome::Done(false)]);
+    }
+}
+
+#[test]
+fn a_proposal_that_is_undone_is_refused_and_the_next_one_is_applied() {
+    on_a_large_stack(propose_too_much::<R>);
+    on_a_large_stack(propose_too_much::<H>);
+}
+
+/// A board answers queries only if it is built with `QUORATE_QUERIES`.
+#[test]
+fn a_certified_query_does_not_show_a_command_that_was_undone() {
+    if QUERIES == 0 {
+        return;
+    }
+    on_a_large_stack(|| {
+        let group = &mut founded::<H>();
+        for round in 0..BOARD.entries {
+            assert_eq!(ask(group, Command::Resize(SNAPSHOT)), TOO_LARGE);
+            assert_eq!(group.ask(1, &Request::Critical(Command::Resize(SNAPSHOT))), Ok(TOO_LARGE));
+            if round % 8 == 7 {
+                restart_all(group);
+            }
+            let answer = group.ask(1, &Request::CertifiedQuery(Command::Read));
+            assert_eq!(answer, Ok(Outcome::Done(false)));
+        }
+    });
+}
+
+/// One board adds so many counters alone that their merge has two parts. The state has room for the values, but not for their histories.
+fn with_a_large_merge<M: Board>() -> Sandbox<Merging<M>> {
+    let mut group = founded::<Merging<M>>();
+    group.hosts[0].sides = 2;
+    group.run(Span::secs(4));
+    let config = group.config.clone();
+    group.config = config.clone().with_contacts([Sandbox::<M>::node(1)]);
+    group.users[1] = group.new_user(1).unwrap();
+    group.config = config;
+    for name in 0..NAMES {
+        let outcome = group.ask(1, &Request::Anyway(Command::Count(name as u64)));
+        assert_eq!(outcome, Ok(Outcome::Unmerged(true)));
+    }
+    assert_eq!(ask(&mut group, Command::Resize(1_100)), DONE);
+    group.hosts[0].sides = 1;
+    group
+}
+
+fn merge_later<M: Board>() {
+    let group = &mut with_a_large_merge::<M>();
+    group.run(Span::secs(30));
+    assert!(group.members().all(|it| it.state().names() == 0));
+    restart_all(group);
+    assert_eq!(ask(group, Command::Resize(0)), DONE);
+    group.run(Span::secs(10));
+    assert!(group.members().all(|it| it.state().names() == NAMES));
+}
+
+#[test]
+fn a_merge_that_is_undone_arrives_once_the_state_has_room() {
+    on_a_large_stack(merge_later::<R>);
+    on_a_large_stack(merge_later::<H>);
+}
+
+/// Pauses that double leave at most two attempts in the second minute.
+fn pause_merges<M: Board>() {
+    let group = &mut with_a_large_merge::<M>();
+    group.run(Span::secs(60));
+    let entries = entries_in(group, Span::secs(60));
+    assert!(entries <= 40, "an idle group has written {entries} entries in a minute");
+}
+
+#[test]
+fn a_merge_that_is_undone_does_not_wear_out_the_flash_of_a_raft_group() {
+    on_a_large_stack(pause_merges::<R>);
+}
+
+#[test]
+fn a_merge_that_is_undone_does_not_wear_out_the_flash_of_a_hybrid_group() {
+    on_a_large_stack(pause_merges::<H>);
+}
+
+/// Two servers and a board have all answered. Only the board has a ceiling.
+#[test]
+fn a_forced_raise_keeps_the_ceiling_of_a_board_that_has_answered() {
+    let server = Agreement::<()>::new(Slot::new(0), Policy::Force);
+    let mut server = server.with_ceilings(&(1_000..=NO_CEILING));
+    let members = Members::first(3);
+    let edition = RulesNumber::FIRST.into();
+    let group = Group { edition, members, voters: members, quorum: 2, round: Span::secs(1) };
+    let mut now = Instant::ORIGIN;
+    for _ in 0..2 {
+        now = now.after(group.round);
+        let [Message::Question { round }] = server.settle(now, group, &|_| ()).messages[..] else {
+            panic!("a round begins with one question");
+        };
+        for (from, ceiling) in [(1, 3_000), (2, NO_CEILING)] {
+            let knows = Numbers { rules: RulesNumber::NEWEST.number(), ceiling, ..edition.into() };
+            server.hear(now, Slot::new(from), Message::Answer { round, knows }, &|_, ()| true);
+        }
+    }
+    server.settle(now, group, &|_| ());
+    assert_eq!(server.take_raise(1).unwrap().to.ceiling, 3_000);
+}
