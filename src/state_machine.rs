@@ -190,10 +190,10 @@ pub trait StateMachine {
         0
     }
 
-    /// How many bytes a snapshot has left for the responses in sessions.
+    /// By how many bytes commands may still grow the state. The responses in a snapshot take no more than that.
     #[doc(hidden)]
     #[inline]
-    fn room_for_responses(&self) -> usize {
+    fn room_below_ceiling(&self) -> usize {
         usize::MAX
     }
 

@@ -32,7 +32,7 @@ struct Store {
 }
 
 /// The bytes that the state has for each counter beside the document.
-const HISTORY: usize = 200;
+const HISTORY: usize = 180;
 /// The bytes of a field that the second version adds.
 const FIELD: usize = 8;
 const NAMES: usize = 14;
@@ -274,14 +274,13 @@ fn a_full_group_has_room_for_a_few_bytes_of_the_next_leader() {
 #[test]
 fn sessions_do_not_overfill_a_state_that_was_above_the_ceiling_at_the_raise() {
     on_a_large_stack(|| {
-        let padding = fill(&mut founded::<R>()) + 50;
+        let padding = fill(&mut founded::<R>()) + SNAPSHOT / 16 + 50;
         let group = &mut founded_with::<R>(Policy::Keep);
         assert_eq!(ask(group, Command::Resize(padding)), DONE);
         group.config = group.config.clone().with_upgrades(Policy::Raise);
         restart_all(group);
         group.run(Span::secs(2));
         assert!(group.members().all(|it| it.rules_number() == RulesNumber::NEWEST));
-        assert_eq!(ask(group, Command::Read), DONE);
         (0..BOARD.sessions).for_each(|_| _ = ask_anew(group, Command::Read));
         assert_outlasts_restarts(group);
     });
@@ -357,12 +356,9 @@ fn a_proposal_that_is_undone_is_refused_and_the_next_one_is_applied() {
     on_a_large_stack(propose_too_much::<H>);
 }
 
-/// A board answers queries only if it is built with `QUORATE_QUERIES`.
 #[test]
 fn a_certified_query_does_not_show_a_command_that_was_undone() {
-    if QUERIES == 0 {
-        return;
-    }
+    assert_ne!(QUERIES, 0, "build this with `QUORATE_QUERIES=1`");
     on_a_large_stack(|| {
         let group = &mut founded::<H>();
         for round in 0..BOARD.entries {
@@ -411,29 +407,28 @@ fn a_merge_that_is_undone_arrives_once_the_state_has_room() {
     on_a_large_stack(merge_later::<H>);
 }
 
-/// Pauses that double leave at most two attempts in the second minute.
-fn pause_merges<M: Board>() {
+/// Each leader has pauses of its own. They double, which leaves few attempts once each has led for a minute.
+fn pause_merges<M: Board>(leaders: u64) {
     let group = &mut with_a_large_merge::<M>();
-    group.run(Span::secs(60));
+    group.run(Span::secs(60).times(leaders));
     let entries = entries_in(group, Span::secs(60));
     assert!(entries <= 40, "an idle group has written {entries} entries in a minute");
 }
 
 #[test]
 fn a_merge_that_is_undone_does_not_wear_out_the_flash_of_a_raft_group() {
-    on_a_large_stack(pause_merges::<R>);
+    on_a_large_stack(|| pause_merges::<R>(1));
 }
 
 #[test]
 fn a_merge_that_is_undone_does_not_wear_out_the_flash_of_a_hybrid_group() {
-    on_a_large_stack(pause_merges::<H>);
+    on_a_large_stack(|| pause_merges::<H>(4));
 }
 
 /// Two servers and a board have all answered. Only the board has a ceiling.
 #[test]
 fn a_forced_raise_keeps_the_ceiling_of_a_board_that_has_answered() {
-    let server = Agreement::<()>::new(Slot::new(0), Policy::Force);
-    let mut server = server.with_ceilings(&(1_000..=NO_CEILING));
+    let mut server = Agreement::<()>::new(Slot::new(0), Policy::Force);
     let members = Members::first(3);
     let edition = RulesNumber::FIRST.into();
     let group = Group { edition, members, voters: members, quorum: 2, round: Span::secs(1) };

@@ -207,8 +207,9 @@ mod without_an_allocator {
             let mut group = Sandbox::<Raft<Shared>>::new(&config, state, 1).unwrap();
             group.run(Span::secs(2));
             let mut resize = |length| group.ask(0, &Request::Normal(length)).unwrap();
-            assert_eq!(resize(OVERFLOWING), Outcome::Done(0));
-            assert_eq!(resize(10), Outcome::Done(OVERFLOWING));
+            let above_the_ceiling = BOARD.snapshot as u32 / 8 * 7;
+            assert_eq!(resize(above_the_ceiling), Outcome::Done(0));
+            assert_eq!(resize(10), Outcome::Done(above_the_ceiling));
         });
     }
 
@@ -294,10 +295,13 @@ mod without_an_allocator {
         on_a_large_stack(|| {
             type Boards = Sandbox<Hybrid<Blob, TestKeys>>;
             let config = Boards::config(4).with_limits(Limits { members: 5, ..BOARD });
-            let group = &mut Boards::new(&config.with_upgrades(Policy::Keep), Blob(0), 1).unwrap();
+            let without_a_ceiling = config.clone().with_upgrades(Policy::Keep);
+            let group = &mut Boards::new(&without_a_ceiling, Blob(0), 1).unwrap();
             group.run(Span::secs(2));
             assert_eq!(group.ask(0, &Request::Normal(OVERFLOWING)), Ok(Outcome::Done(())));
-            group.run(Span::secs(1));
+            group.config = config;
+            (0..4).for_each(|at| group.start(at).unwrap());
+            group.run(Span::secs(2));
             let new = NodeId::new(5);
             let key = TestKeys::of(5).unwrap().public();
             let replace = Request::Replace { old: NodeId::new(1), new, key };

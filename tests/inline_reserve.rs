@@ -41,6 +41,8 @@ const DONE: Outcome<Filler> = Outcome::Done(Filler(0));
 const TOO_LARGE: Outcome<Filler> = Outcome::Refused(Refusal::StateTooLarge);
 /// The reserve, less a session.
 const STEP: u32 = BOARD.snapshot as u32 / 8 - 48;
+/// The part of the reserve that is below the ceiling, less a session.
+const LAST_STEP: u32 = BOARD.snapshot as u32 / 16 - 48;
 
 impl StateMachine for Heap {
     type Command = Command;
@@ -135,8 +137,8 @@ fn above_the_limit<M: Board>(step: u32) -> Sandbox<M> {
 
 #[test]
 fn a_state_above_the_limit_outlasts_many_restarts() {
-    on_a_large_stack(|| assert_fits_and_goes_on(&mut above_the_limit::<R>(STEP)));
-    on_a_large_stack(|| assert_fits_and_goes_on(&mut above_the_limit::<H>(STEP)));
+    on_a_large_stack(|| assert_fits_and_goes_on(&mut above_the_limit::<R>(LAST_STEP)));
+    on_a_large_stack(|| assert_fits_and_goes_on(&mut above_the_limit::<H>(LAST_STEP)));
 }
 
 /// Four clients, one after the other, send a command that changes nothing and has a response of 120 bytes.
@@ -157,7 +159,7 @@ fn responses_do_not_pass_the_reserve_of_a_hybrid_group() {
 }
 
 fn refuse_new_clients<M: Board>() {
-    let group = &mut above_the_limit::<M>(STEP);
+    let group = &mut above_the_limit::<M>(LAST_STEP);
     for _ in 0..6 {
         assert_eq!(ask_anew(group, (1, 0)), TOO_LARGE);
     }
@@ -177,7 +179,7 @@ fn sessions_of_refused_clients_do_not_pass_the_reserve_of_a_hybrid_group() {
 #[test]
 fn a_node_that_joins_does_not_pass_the_reserve() {
     on_a_large_stack(|| {
-        let group = &mut above_the_limit::<R>(STEP + 24);
+        let group = &mut above_the_limit::<R>(LAST_STEP + 24);
         group.add_host(NodeId::new(5), Disk::default()).unwrap();
         group.run(Span::secs(5));
         assert_fits_and_goes_on(group);
@@ -370,23 +372,30 @@ fn responses_of_commands_that_shrink_a_hybrid_state_do_not_pass_the_reserve() {
 #[test]
 fn a_client_repeats_a_read_whose_response_replaces_its_last_one() {
     on_a_large_stack(|| {
-        let group = &mut above_the_limit::<R>(STEP - 120);
+        let group = &mut above_the_limit::<R>(LAST_STEP - 120);
         let read = Outcome::Done(Filler(120));
         assert_eq!([(); 3].map(|()| ask(group, 0, (0, 120))), [(); 3].map(|()| read.clone()));
     });
 }
 
+/// The outcomes of a normal command and of a critical one just before it, which each add so many bytes.
+fn send_both_kinds(bytes: u32) -> [Outcome<Filler>; 2] {
+    let group = &mut founded::<H>(at_the_limit::<H>() - 100);
+    group.step_user(1, Ask(&Request::Critical((bytes, 0)))).unwrap();
+    group.run(Span::millis(8));
+    group.step_user(0, Ask(&Request::Normal((bytes, 0)))).unwrap();
+    group.run(Span::secs(10));
+    let outcomes = [0, 1].map(|it| group.users[it].outcome.take().unwrap());
+    assert_fits_and_goes_on(group);
+    outcomes
+}
+
 #[test]
 fn a_normal_command_beside_a_critical_one_does_not_pass_the_reserve() {
+    on_a_large_stack(|| assert_eq!(send_both_kinds(400), [TOO_LARGE; 2]));
     on_a_large_stack(|| {
-        let group = &mut founded::<H>(at_the_limit::<H>() - 100);
-        group.step_user(1, Ask(&Request::Critical((400, 0)))).unwrap();
-        group.run(Span::millis(8));
-        group.step_user(0, Ask(&Request::Normal((400, 0)))).unwrap();
-        group.run(Span::secs(10));
-        let outcomes = [0, 1].map(|it| group.users[it].outcome.take().unwrap());
+        let outcomes = send_both_kinds(300);
         assert!(outcomes.contains(&DONE) && outcomes.contains(&TOO_LARGE), "{outcomes:?}");
-        assert_fits_and_goes_on(group);
     });
 }
 
@@ -409,7 +418,7 @@ fn a_command_that_adds_more_than_a_snapshot_is_undone() {
 fn fill_up<M: Board>() {
     let group = &mut founded::<M>(1_000);
     let step = (0..BOARD.snapshot as u32).rev().find(|it| ask(group, 0, (*it, 120)) != TOO_LARGE);
-    assert!(size(group) >= at_the_limit::<M>() + STEP, "{step:?}");
+    assert!(size(group) >= at_the_limit::<M>() + LAST_STEP, "{step:?}");
     (0..2 * BOARD.sessions).for_each(|_| _ = ask_anew(group, (0, 120)));
     group.users[0] = group.new_user(0).unwrap();
     assert_fits_and_goes_on(group);

@@ -20,12 +20,11 @@ use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
 use crate::replica::EMPTY_SESSION;
 use crate::rules::agreement::NO_CEILING;
 use crate::state_machine::Position;
-use core::ops::RangeInclusive;
 
 /// The most bytes of a snapshot's position, configuration and lengths.
 const HEAD: usize = 57;
-/// No board has a longer snapshot.
-const LONGEST_ON_BOARD: usize = 1 << 20;
+/// Half of the reserve stays free for what nobody can undo: the growth by a new leader, or by a raise.
+const SLACK: usize = LONGEST_SNAPSHOT / 16;
 
 /// What has become of a command in the log.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -67,18 +66,14 @@ impl<R: Codec> Codec for Effect<R> {
 }
 
 impl Config {
-    /// The ceilings to which this member agrees. Every member has room for a snapshot of the founding's limit, so a liar cannot ask for less.
-    pub(super) fn ceilings(&self, each_member: usize) -> RangeInclusive<u32> {
+    /// The ceiling for which this member has room, if a snapshot has so many bytes for each member.
+    pub(super) fn ceiling(&self, each_member: usize) -> u32 {
         let limits = self.limits();
         let sessions = limits.sessions.saturating_mul(EMPTY_SESSION);
         let members = limits.members.saturating_mul(each_member);
-        let around = HEAD.saturating_add(sessions).saturating_add(members);
-        let within = |snapshot: usize| match u32::try_from(snapshot.saturating_sub(around)) {
-            Ok(ceiling) if snapshot <= LONGEST_ON_BOARD => ceiling,
-            _ => NO_CEILING,
-        };
-        let highest = if IS_INLINE { within(LONGEST_SNAPSHOT) } else { NO_CEILING };
-        within(limits.snapshot)..=highest
+        let around = (HEAD + SLACK).saturating_add(sessions).saturating_add(members);
+        let room = u32::try_from(LONGEST_SNAPSHOT.saturating_sub(around));
+        room.ok().filter(|_| IS_INLINE).unwrap_or(NO_CEILING)
     }
 }
 
@@ -86,12 +81,6 @@ impl<S: State> Encoded<S> {
     #[inline(always)]
     pub(super) const fn has_ceiling(&self) -> bool {
         self.edition().ceiling != NO_CEILING
-    }
-
-    /// The bytes between the state and the ceiling.
-    #[inline(never)]
-    pub(super) fn room_below_ceiling(&self) -> usize {
-        (self.edition().ceiling as usize).saturating_sub(size_of_state(self))
     }
 
     /// Whether the state has grown from so many bytes to more than the ceiling.

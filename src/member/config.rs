@@ -278,16 +278,11 @@ impl Config {
         Limits { batch_bytes, chunk: self.limits.chunk.min(room), ..self.limits }
     }
 
-    /// The part in upgrades of the member in this slot. A snapshot has so many bytes for each member.
-    pub(super) fn agreement<S: State, P: Clone>(
-        &self,
-        me: Slot,
-        each_member: usize,
-    ) -> Agreement<P> {
+    /// The part in upgrades of the member in this slot.
+    pub(super) fn agreement<S: State, P: Clone>(&self, me: Slot) -> Agreement<P> {
         let is_higher = self.state_limit as usize > self.limits.snapshot;
         Agreement::new(me, self.upgrades)
             .of_version(S::newest_version())
-            .with_ceilings(&self.ceilings(each_member))
             .with_state_limit(if is_higher { self.state_limit } else { 0 })
     }
 

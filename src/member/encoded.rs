@@ -18,6 +18,7 @@ use super::Stop;
 use super::ceiling::Effect;
 use super::config::FIRST_RULES;
 use super::effects::Effects;
+use super::growth::size_of_state;
 use super::requests::Unfit;
 use crate::bounded::{List, SharedBytes};
 use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, decode_length, digest, take};
@@ -337,7 +338,7 @@ impl<S: State> StateMachine for Encoded<S> {
     }
 
     fn due(&self) -> Option<(Stamp, Command)> {
-        self.due_command().filter(|_| !self.has_undone_due).map(|it| (it.0, Command::Due))
+        self.due_command().map(|it| (it.0, Command::Due))
     }
 
     fn resize(&mut self, room: usize) -> bool {
@@ -356,8 +357,11 @@ impl<S: State> StateMachine for Encoded<S> {
     }
 
     #[inline]
-    fn room_for_responses(&self) -> usize {
-        if self.has_ceiling() { self.room_below_ceiling() } else { usize::MAX }
+    fn room_below_ceiling(&self) -> usize {
+        if !self.has_ceiling() {
+            return usize::MAX;
+        }
+        (self.edition.ceiling as usize).saturating_sub(size_of_state(self))
     }
 
     fn waits_for_room(&self) -> bool {

@@ -76,7 +76,7 @@ impl Context<'_> {
     ) -> Room {
         let Some(command) = &Encoded::<S>::decode(bytes) else {
             // Such bytes have no effect, but they take an entry.
-            return if replica.overflows() { Room::Lacking } else { Room::Enough };
+            return if replica.is_full() { Room::Lacking } else { Room::Enough };
         };
         let change = match S::shrinks_state(command) {
             Some(true) => Ordering::Less,
@@ -92,7 +92,7 @@ impl Context<'_> {
         };
         match change {
             Ordering::Less => Room::Enough,
-            Ordering::Equal if !replica.overflows() => Room::Enough,
+            Ordering::Equal if !replica.is_full() => Room::Enough,
             _ => Room::Lacking,
         }
     }
@@ -180,7 +180,7 @@ impl Context<'_> {
         }
         let (client, sequence) = match ask {
             // The sessions of clients that are refused would fill the log.
-            Ask::Open(_, client) if replica.overflows() => (client, 0),
+            Ask::Open(_, client) if replica.is_full() => (client, 0),
             Ask::Command(_, client, sequence) if replica.is_too_large() => (client, sequence),
             _ => return false,
         };

@@ -211,11 +211,12 @@ impl Context<'_> {
             let mut held = core::mem::take(&mut self.waiting.held);
             let first = self.waiting.next_batch(&mut held, 1).and_then(<[_]>::first).cloned();
             self.waiting.held = held;
-            let Some(Request::Command { client, command: Command::Whole(bytes), .. }) = first
+            let Some(Request::Command { client, sequence, command: Command::Whole(bytes) }) = first
             else {
                 return;
             };
-            if self.room_for_normal(replica, client, &bytes) == Room::Enough {
+            let is_repeated = sequence <= replica.last_sequence(client);
+            if is_repeated || self.room_for_normal(replica, client, &bytes) == Room::Enough {
                 return;
             }
             self.send_back(1);

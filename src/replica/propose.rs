@@ -102,14 +102,14 @@ impl<S: StateMachine> Replica<S> {
         Ok(())
     }
 
-    /// When the state machine next has a command due. None unless this member is the leader and its own last
-    /// proposal is applied.
+    /// When the state machine next has a command due. None unless this member is the leader, its own last
+    /// proposal is applied, and the state has room.
     #[cfg_attr(feature = "alloc", inline(always))]
     pub(super) fn next_due(&self, now: Now) -> Option<Instant> {
         if !self.raft.leads() || self.applied.entry.index < self.last_own_entry {
             return None;
         }
-        let (stamp, _) = self.state.due()?;
+        let (stamp, _) = self.state.due().filter(|_| !self.state.waits_for_room())?;
         // A leader that commits nothing leaves one entry, as a group counts (C6).
         if self.raft.has_liars() && self.applied.entry.term != self.raft.term() {
             return None;

@@ -151,7 +151,6 @@ impl<R: Codec> Sessions<R> {
             Body::Change | Body::Roster(_) => {}
             Body::Due(command) => {
                 state.apply(at, command);
-                self.keep_allowance(state, kept.is_some(), at.entry.index);
             }
             Body::Request(Request::Open { client }) => {
                 self.drop_left_out(*client, at.entry.term.epoch(), kept);
@@ -169,9 +168,9 @@ impl<R: Codec> Sessions<R> {
                     self.allowance.add(&response);
                     session.answer(*sequence, response, at.entry.index);
                 }
-                self.keep_allowance(state, kept.is_some(), at.entry.index);
             }
         }
+        self.keep_allowance(state, kept.is_some(), at.entry.index);
         None
     }
 
@@ -179,7 +178,7 @@ impl<R: Codec> Sessions<R> {
     /// without a number.
     #[cfg_attr(feature = "alloc", inline(always))]
     fn keep_allowance(&mut self, state: &impl StateMachine, has_liars: bool, at: Index) {
-        let room = state.room_for_responses();
+        let room = state.room_below_ceiling();
         if self.allowance.is_exceeded(room)
             && state.rules_number().map_or(!has_liars, |it| it >= RulesNumber::EIGHTH)
         {

@@ -166,6 +166,11 @@ impl<S: StateMachine> Replica<S> {
         self.size.level == Level::Overflowing
     }
 
+    /// Whether the state overflows, or would with the sessions and members that may still come.
+    pub(crate) fn is_full(&self) -> bool {
+        self.is_too_large() && !self.has_room_for(1)
+    }
+
     /// Whether the rest of the log is kept for commands that shrink the state.
     pub(super) fn spares_log(&self) -> bool {
         self.overflows() && self.size.reserved.is_some() && self.is_in_last_quarter_of_log()

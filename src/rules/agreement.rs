@@ -23,8 +23,8 @@ use super::{Policy, RulesNumber};
 use crate::bounded::{List, Map};
 use crate::id::{Members, Slot};
 use crate::limits::MOST;
+use crate::quorum;
 use crate::time::{Instant, Span};
-use core::ops::RangeInclusive;
 
 /// For so many rounds without an answer of some member, a raise is still expected.
 const PATIENCE: u32 = 3;
@@ -153,6 +153,19 @@ impl Round {
         let all = || asked.iter().filter_map(twice);
         all().filter(|least| all().filter(|it| it >= least).count() >= needed).max()
     }
+
+    /// The lowest ceiling in the answers, except those that the liars may have given. A silent member may still need the group's ceiling,
+    /// so only a higher limit of the state lifts that without its answer.
+    fn ceiling(&self, group: &Group, liars: usize, raises_limit: bool) -> Option<u32> {
+        let all = || self.answers.values().map(|it| it.ceiling);
+        let lowest = all().filter(|most| all().filter(|it| it <= most).count() > liars).min()?;
+        let is_anyone_silent = self.answers.len() < group.members.len();
+        Some(if is_anyone_silent && !raises_limit {
+            lowest.min(group.edition.ceiling)
+        } else {
+            lowest
+        })
+    }
 }
 
 /// A member's decree. It counts for two rounds, because members may return to an older program afterwards.
@@ -170,8 +183,7 @@ pub struct Agreement<P> {
     policy: Policy,
     /// The most that this member can work with.
     most: Edition,
-    /// It decrees no lower ceiling, whatever a liar answers.
-    lowest_ceiling: u32,
+    has_liars: bool,
     /// What the state had at the last call of [`settle`](Self::settle).
     edition: Edition,
     /// `None` unless this member wants more.
@@ -195,7 +207,7 @@ impl<P: Clone> Agreement<P> {
             me,
             policy,
             most: RulesNumber::NEWEST.into(),
-            lowest_ceiling: NO_CEILING,
+            has_liars: false,
             edition: Edition::default(),
             round: None,
             decrees: Map::new(),
@@ -227,18 +239,24 @@ impl<P: Clone> Agreement<P> {
         self
     }
 
-    /// The same for a member that agrees to these ceilings.
+    /// The same for a member that has room for a state of so many bytes.
     #[must_use]
-    pub const fn with_ceilings(mut self, ceilings: &RangeInclusive<u32>) -> Self {
-        self.lowest_ceiling = *ceilings.start();
-        self.most.ceiling = *ceilings.end();
+    pub const fn with_ceiling(mut self, bytes: u32) -> Self {
+        self.most.ceiling = bytes;
+        self
+    }
+
+    /// The same for a group in which `f` members may answer with a false ceiling.
+    #[must_use]
+    pub const fn among_liars(mut self) -> Self {
+        self.has_liars = true;
         self
     }
 
     /// Forgets all answers and decrees, because the slots have other owners now.
     pub fn renumber(&mut self, me: Slot) {
-        let Self { most, lowest_ceiling, edition, policy, .. } = *self;
-        *self = Self { most, lowest_ceiling, edition, ..Self::new(me, policy) };
+        let Self { most, has_liars, edition, policy, .. } = *self;
+        *self = Self { most, has_liars, edition, ..Self::new(me, policy) };
     }
 
     /// Says that the programs of all members know this edition, and that no higher one is wanted. So no silent member holds it back.
@@ -383,16 +401,15 @@ impl<P: Clone> Agreement<P> {
             Policy::Force => (group.voters, group.quorum),
             _ => (group.members, group.members.len()),
         };
+        let state_limit =
+            round.known_by(asked, needed, |it| it.state_limit)?.min(self.most.state_limit);
+        let raises_limit = state_limit > group.edition.state_limit;
+        let liars = if self.has_liars { quorum::liars(group.members.len()) } else { 0 };
         let agreed = Edition {
             rules: round.known_by(asked, needed, |it| it.rules)?,
             version: round.known_by(asked, needed, |it| it.version)?.min(self.most.version),
-            state_limit: round
-                .known_by(asked, needed, |it| it.state_limit)?
-                .min(self.most.state_limit),
-            ceiling: round
-                .known_by(asked, needed, |it| it.ceiling)?
-                .min(self.most.ceiling)
-                .max(self.lowest_ceiling),
+            state_limit,
+            ceiling: round.ceiling(group, liars, raises_limit)?,
         };
         let to = Some(agreed.join(group.edition)).filter(|it| it.exceeds(group.edition))?;
         round.has_decreed = true;

@@ -17,7 +17,7 @@ const KEPT: [(&str, &str); 13] = [
     ("*", "IS_DETACHED"),
     // Only the wrapper of a `Member` has such a limit, and it is the outermost.
     ("*", "raised_limit"),
-    ("*", "room_for_responses"),
+    ("*", "room_below_ceiling"),
     ("*", "waits_for_room"),
     // It is hidden. Only the charter of a `Member` has it, and nothing wraps that.
     ("*", "council_epoch"),

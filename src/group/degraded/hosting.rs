@@ -28,6 +28,8 @@ pub struct Size {
     pub(super) limit: usize,
     /// At least so many more bytes fit. `None` if the state is too large.
     pub(super) left: Option<usize>,
+    /// The group undoes a merge that adds more bytes than these.
+    pub(super) below_ceiling: usize,
     /// The most sessions.
     pub(super) sessions: usize,
 }
@@ -52,7 +54,8 @@ impl<S: StateMachine> Measured for Replica<S> {
         } else {
             self.snapshot_size().and_then(|it| limit.checked_sub(it))
         };
-        Size { limit, left, sessions: limits.sessions }
+        let below_ceiling = self.state().room_below_ceiling();
+        Size { limit, left, below_ceiling, sessions: limits.sessions }
     }
 
     fn date_of_change(&self, now: Now) -> Wall {

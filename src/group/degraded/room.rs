@@ -2,7 +2,8 @@
 //!
 //! The parts of a merge are in each snapshot until the last one has come, and that may never happen. So a merge leaves a *reserve* for what
 //! ordinary commands add meanwhile: values up to the limit of the document, the records of removals, and sessions. The reserve is at most a
-//! third of the limit. If these can take more, they can outgrow a snapshot without any merge.
+//! third of the limit. If these can take more, they can outgrow a snapshot without any merge. In a group with boards the reserve also
+//! covers all that is above the ceiling.
 //!
 //! A merge that only removes is a way out of a full state, so it may take half of what is left, also of the reserve.
 //!
@@ -115,7 +116,8 @@ impl Gauge {
         let waiting = log.staged_bytes().saturating_add(beside.pieces);
         let left = size.left.map_or(0, |it| it.saturating_add(waiting));
         let to_come = log.bytes_to_come().saturating_add(size.sessions.saturating_mul(SESSION));
-        let reserve = to_come.min(size.limit / 3);
+        let above_ceiling = left.saturating_sub(size.below_ceiling.saturating_add(waiting));
+        let reserve = to_come.min(size.limit / 3).max(above_ceiling);
         let room = Room { left, reserve, limit: size.limit.try_into().unwrap_or(u32::MAX) };
         let mebibytes = size.limit.saturating_sub(left) >> 20;
         let until = now.after(self.pause.times(mebibytes as u64));

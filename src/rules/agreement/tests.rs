@@ -134,10 +134,10 @@ fn rounds_grow_until_a_distant_member_answers_in_time() {
     assert_eq!(lengths, [2_000, 4_000, 8_000, 16_000, 16_000, 16_000]);
 }
 
-/// The ceiling that a member with room for 4,000 bytes decrees after these answers. The group was founded with room for 1,000.
-fn ceiling_after(answers: [u32; 3]) -> u32 {
+/// The ceiling that a member with room for 4,000 bytes decrees after these answers.
+fn ceiling_after(choose: fn(Agreement<()>) -> Agreement<()>, answers: [u32; 3]) -> u32 {
     let mut member = Member::new(Policy::Raise);
-    member.0 = member.0.with_ceilings(&(1_000..=4_000));
+    member.0 = choose(member.0.with_ceiling(4_000));
     for _ in 0..2 {
         let round = member.ask();
         for (from, ceiling) in (1..).zip(answers) {
@@ -154,8 +154,13 @@ fn ceiling_after(answers: [u32; 3]) -> u32 {
 }
 
 #[test]
-fn the_ceiling_is_that_of_the_smallest_snapshot_unless_a_liar_asks_for_less() {
-    assert_eq!(ceiling_after([NO_CEILING; 3]), 4_000);
-    assert_eq!(ceiling_after([NO_CEILING, 3_000, 8_000]), 3_000);
-    assert_eq!(ceiling_after([4_000, 4_000, 0]), 1_000);
+fn the_ceiling_is_that_of_the_smallest_snapshot() {
+    assert_eq!(ceiling_after(|it| it, [NO_CEILING; 3]), 4_000);
+    assert_eq!(ceiling_after(|it| it, [NO_CEILING, 3_000, 8_000]), 3_000);
+}
+
+#[test]
+fn a_liar_can_neither_lower_nor_lift_the_ceiling() {
+    assert_eq!(ceiling_after(Agreement::among_liars, [4_000, 4_000, 0]), 4_000);
+    assert_eq!(ceiling_after(Agreement::among_liars, [4_000, 4_000, NO_CEILING]), 4_000);
 }
