@@ -14,7 +14,7 @@ use super::mode::Context;
 use super::requests::{Ask, Caller, Reply, Unfit};
 use super::{Mode, State, Stop};
 use crate::bounded::List;
-use crate::codec::Count;
+use crate::codec::{Count, Sink};
 use crate::id::{ClientId, EntryId, Term};
 use crate::limits::{COMMAND, IS_INLINE, LONGEST_SNAPSHOT};
 use crate::replica::{Outcome, Replica};
@@ -61,7 +61,8 @@ pub(super) fn size_of_state(state: &impl StateMachine) -> usize {
 
 pub(super) fn checksum_of(state: &impl State) -> u64 {
     let mut sum = Checksum::NEW;
-    let _ = state.snapshot(&mut sum);
+    // With a trait object, a board needs no further copy of the code that encodes the state.
+    let _ = state.snapshot::<dyn Sink>(&mut sum);
     sum.0
 }
 

@@ -31,6 +31,8 @@ const DEAD: u8 = 2;
 const SPARE: u8 = BOARDS;
 /// Bytes of RAM that the deepest stack must leave, for paths that this run does not take.
 const MARGIN: u32 = 4 << 10;
+/// Half of the flash of an nRF52840 is left for the files and the user's code.
+const PROGRAM: u32 = 512_000;
 
 fn check(holds: bool, what: impl Display) -> Result {
     if holds { Ok(()) } else { Err(format!("expected that {what}").into()) }
@@ -346,6 +348,7 @@ impl Group {
         println!("bytes of deepest stack    {stack:>7}");
         println!("most frames dropped       {:>7}", self.switch.dropped);
         println!("bytes of flash            {program:>7}");
+        check(program <= PROGRAM, format!("the program has at most {PROGRAM} bytes"))?;
         check(statics + stack + MARGIN <= ram, format!("{MARGIN} of {ram} bytes of RAM stay free"))
     }
 }
