@@ -157,7 +157,7 @@ pub enum Event {
         limit: u32,
     },
     /// The state is larger than its limit, or cannot be encoded. Unless the replica has a reserve, the log is not compacted meanwhile.
-    /// A member also reports a merge that it holds back because the state would be.
+    /// A member also reports a merge that it holds back because the state would be, and a command that a group with boards has undone.
     StateTooLarge {
         /// The [limit](crate::limits::Limits::snapshot).
         limit: u32,

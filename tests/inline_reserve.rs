@@ -8,8 +8,8 @@ use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::id::NodeId;
 use quorate::limits::{BOARD, Limits, PROPOSALS};
 use quorate::member::client::{Input::Ask, Outcome, Refusal, Request};
-use quorate::member::{Hybrid, Mode, Raft};
-use quorate::{Position, StateMachine, time::Span};
+use quorate::member::{Hybrid, Mode, Output, Raft};
+use quorate::{Event, Position, StateMachine, time::Span};
 
 /// So many bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -401,8 +401,13 @@ fn a_normal_command_beside_a_critical_one_does_not_pass_the_reserve() {
 
 fn undo<M: Board>(request: &Request<Command>) {
     let group = &mut founded::<M>(1_000);
+    group.notes = Some(Vec::new());
     assert_eq!(group.ask(0, request).unwrap(), TOO_LARGE);
     group.run(Span::secs(1));
+    let notes = group.notes.take().unwrap().into_iter();
+    let reports =
+        notes.filter(|it| matches!(it.1, Note::Output(Output::Event(Event::StateTooLarge { .. }))));
+    assert_eq!(reports.count(), group.hosts.len());
     assert!(group.members().all(|it| it.state().0 == 1_000));
     assert_fits_and_goes_on(group);
 }

@@ -14,8 +14,10 @@
 
 use super::encoded::{Command, Encoded};
 use super::growth::{checksum_of, size_of_state};
+use super::mode::Context;
 use super::{Config, State};
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
+use crate::event::Event;
 use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
 use crate::replica::EMPTY_SESSION;
 use crate::rules::agreement::NO_CEILING;
@@ -77,6 +79,14 @@ impl Config {
     }
 }
 
+/// Ends a step: tells the host if a command was undone. The replica reports a due command, because that one waits.
+#[inline]
+pub(super) fn report(state: &mut Encoded<impl State>, cx: &mut Context<'_>) {
+    if core::mem::take(&mut state.has_undone_other) {
+        cx.event(Event::StateTooLarge { limit: state.edition().ceiling });
+    }
+}
+
 impl<S: State> Encoded<S> {
     #[inline(always)]
     pub(super) const fn has_ceiling(&self) -> bool {
@@ -103,6 +113,7 @@ impl<S: State> Encoded<S> {
             if self.has_outgrown(before) {
                 // The merge of this piece is lost, and its leader repeats it after a pause.
                 self.pieces.clear();
+                self.has_undone_other = true;
             }
             return Effect::Skipped;
         };
@@ -114,6 +125,7 @@ impl<S: State> Encoded<S> {
         {
             self.inner = former;
             self.has_undone_due = matches!(entry, Command::Due);
+            self.has_undone_other |= !self.has_undone_due;
             return Effect::Undone;
         }
         self.effects.note_command(at, command);

@@ -125,6 +125,8 @@ pub(super) struct Encoded<S: StateMachine> {
     is_outdated: bool,
     /// Whether the last entry was a due command that was undone. A leader would otherwise append it again and again.
     pub(super) has_undone_due: bool,
+    /// Whether the host is still to be told that another entry was undone.
+    pub(super) has_undone_other: bool,
     pub(super) effects: Effects<S::Command, S::Response>,
 }
 
@@ -138,6 +140,7 @@ impl<S: State> Encoded<S> {
             has_liars: false,
             is_outdated: false,
             has_undone_due: false,
+            has_undone_other: false,
             effects: Effects::new(),
         }
     }

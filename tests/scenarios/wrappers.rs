@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 /// What a wrapper keeps from the user's state, each with its reason.
-const KEPT: [(&str, &str); 13] = [
+const KEPT: [(&str, &str); 15] = [
     // It has the bytes of a command, so it needs no estimate.
     ("Encoded", "weight"),
     // It has a number for a state without one, and sets that of the state.
@@ -15,7 +15,7 @@ const KEPT: [(&str, &str); 13] = [
     ("Beside", "is_detached"),
     ("Watched", "is_detached"),
     ("*", "IS_DETACHED"),
-    // Only the wrapper of a `Member` has such a limit, and it is the outermost.
+    // Only the wrapper of a `Member` has such a limit and a ceiling, and it is the outermost.
     ("*", "raised_limit"),
     ("*", "room_below_ceiling"),
     ("*", "waits_for_room"),
