@@ -3,7 +3,7 @@
 //! `QUORATE_PROPOSALS=4 QUORATE_QUERIES=1 cargo test -p quorate-tests --no-default-features --features heapless --test inline_ceiling`
 #![cfg(not(feature = "alloc"))]
 
-use quorate::__private::agreement::{Agreement, Group, Message, NO_CEILING, Numbers};
+use quorate::__private::agreement::{Agreement, Edition, Group, Message, NO_CEILING, Numbers};
 use quorate::__private::sandbox::{Note, Sandbox, SandboxKeys, TestKeys};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::crdt::{Delta, Document};
@@ -272,7 +272,7 @@ fn a_full_group_has_room_for_a_few_bytes_of_the_next_leader() {
 
 /// Under its first rules the state has taken the room of two sessions that were never opened, and still fits a snapshot.
 #[test]
-fn sessions_do_not_overfill_a_state_that_was_above_the_ceiling_at_the_raise() {
+fn the_first_raise_waits_for_a_state_that_is_above_the_ceiling() {
     on_a_large_stack(|| {
         let padding = fill(&mut founded::<R>()) + SNAPSHOT / 16 + 50;
         let group = &mut founded_with::<R>(Policy::Keep);
@@ -280,9 +280,11 @@ fn sessions_do_not_overfill_a_state_that_was_above_the_ceiling_at_the_raise() {
         group.config = group.config.clone().with_upgrades(Policy::Raise);
         restart_all(group);
         group.run(Span::secs(2));
-        assert!(group.members().all(|it| it.rules_number() == RulesNumber::NEWEST));
+        assert!(group.members().all(|it| it.rules_number() < RulesNumber::NEWEST));
         (0..BOARD.sessions).for_each(|_| _ = ask_anew(group, Command::Read));
         assert_outlasts_restarts(group);
+        group.run(Span::secs(2));
+        assert!(group.members().all(|it| it.rules_number() == RulesNumber::NEWEST));
     });
 }
 
@@ -376,12 +378,7 @@ fn a_certified_query_does_not_show_a_command_that_was_undone() {
 /// One board adds so many counters alone that their merge has two parts. The state has room for the values, but not for their histories.
 fn with_a_large_merge<M: Board>() -> Sandbox<Merging<M>> {
     let mut group = founded::<Merging<M>>();
-    group.hosts[0].sides = 2;
-    group.run(Span::secs(4));
-    let config = group.config.clone();
-    group.config = config.clone().with_contacts([Sandbox::<M>::node(1)]);
-    group.users[1] = group.new_user(1).unwrap();
-    group.config = config;
+    cut_off(&mut group);
     for name in 0..NAMES {
         let outcome = group.ask(1, &Request::Anyway(Command::Count(name as u64)));
         assert_eq!(outcome, Ok(Outcome::Unmerged(true)));
@@ -445,4 +442,106 @@ fn a_forced_raise_keeps_the_ceiling_of_a_board_that_has_answered() {
     }
     server.settle(now, group, &|_| ());
     assert_eq!(server.take_raise(1).unwrap().to.ceiling, 3_000);
+}
+
+/// Cuts the first board off from the others, with the second client.
+fn cut_off<M: Board>(group: &mut Sandbox<M>) {
+    group.hosts[0].sides = 2;
+    group.run(Span::secs(4));
+    let config = group.config.clone();
+    group.config = config.clone().with_contacts([Sandbox::<M>::node(1)]);
+    group.users[1] = group.new_user(1).unwrap();
+    group.config = config;
+}
+
+/// Under its first rules the state fits a snapshot with fewer bytes to spare than a raise adds.
+#[test]
+fn the_first_raise_does_not_overfill_a_state_that_just_fits() {
+    on_a_large_stack(|| {
+        let padding = fill(&mut founded::<R>()) + SNAPSHOT / 16 + 175;
+        let group = &mut founded_with::<R>(Policy::Keep);
+        assert_eq!(ask(group, Command::Resize(padding)), DONE);
+        (0..BOARD.entries).for_each(|_| restart_all(group));
+        assert_ne!(entries_in_restart(group), 0, "the group still compacts its log");
+        group.config = group.config.clone().with_upgrades(Policy::Raise);
+        restart_all(group);
+        group.run(Span::secs(2));
+        assert_outlasts_restarts(group);
+    });
+}
+
+/// How many entries a restart of all members adds to the log.
+fn entries_in_restart<M: Board>(group: &mut Sandbox<M>) -> u64 {
+    let last = |it: &Sandbox<M>| it.members().map(|it| it.applied().entry.index.number()).max();
+    let before = last(group).unwrap();
+    restart_all(group);
+    last(group).unwrap() - before
+}
+
+/// The ceiling of the first member's decree. All answer in each round, in the order of their slots. The member settles after each
+/// answer, as its host does.
+fn decreed_ceiling(mut first: Agreement<()>, edition: Edition, others: &[Edition]) -> u32 {
+    let members = Members::first(others.len() + 1);
+    let quorum = others.len();
+    let group = Group { edition, members, voters: members, quorum, round: Span::secs(1) };
+    let mut now = Instant::ORIGIN;
+    for _ in 0..2 {
+        now = now.after(group.round);
+        let [Message::Question { round }] = first.settle(now, group, &|_| ()).messages[..] else {
+            panic!("a round begins with one question");
+        };
+        for (from, knows) in (1..).zip(others) {
+            let answer = Message::Answer { round, knows: (*knows).into() };
+            first.hear(now, Slot::new(from), answer, &|_, ()| true);
+            first.settle(now, group, &|_| ());
+            if let Some(raise) = first.take_raise(1) {
+                return raise.to.ceiling;
+            }
+        }
+    }
+    panic!("two rounds have brought no decree");
+}
+
+fn newest_with(ceiling: u32) -> Edition {
+    Edition { ceiling, ..RulesNumber::NEWEST.into() }
+}
+
+#[test]
+fn a_forced_raise_keeps_the_ceiling_of_a_board_that_answers_after_a_server() {
+    let server = Agreement::new(Slot::new(0), Policy::Force);
+    let others = [newest_with(NO_CEILING), newest_with(3_000)];
+    assert_eq!(decreed_ceiling(server, RulesNumber::FIRST.into(), &others), 3_000);
+}
+
+#[test]
+fn a_forced_raise_of_the_limit_keeps_the_ceiling_of_a_board_that_answers_after_a_server() {
+    let server = Agreement::new(Slot::new(0), Policy::Force).with_state_limit(8_000);
+    let other_server = Edition { state_limit: 8_000, ..newest_with(NO_CEILING) };
+    let others = [other_server, newest_with(3_000)];
+    assert_eq!(decreed_ceiling(server, newest_with(3_000), &others), 3_000);
+}
+
+/// All boards have got a program with the second version and longer snapshots.
+#[test]
+fn a_forced_raise_of_the_version_lifts_the_ceiling_if_all_boards_have_more_room() {
+    let board = Agreement::new(Slot::new(0), Policy::Force).of_version(2).with_ceiling(7_000);
+    let other = Edition { version: 2, ..newest_with(7_000) };
+    assert_eq!(decreed_ceiling(board, newest_with(3_000), &[other; 2]), 7_000);
+}
+
+/// The group never raises its rules, as if a founder had stopped at once.
+fn undo_from_the_founding<M: Board>() {
+    let config = Sandbox::<M>::config(4).with_limits(Limits { members: 4, ..BOARD });
+    let config = config.for_boards().with_upgrades(Policy::Keep);
+    let group = &mut Sandbox::<M>::new(&config, empty(), 1).unwrap();
+    assert_eq!(ask(group, Command::Resize(SNAPSHOT)), TOO_LARGE);
+    fill(group);
+    assert!(group.members().all(|it| it.rules_number() < RulesNumber::NEWEST));
+    assert_outlasts_restarts(group);
+}
+
+#[test]
+fn a_group_for_boards_has_its_ceiling_before_any_raise() {
+    on_a_large_stack(undo_from_the_founding::<R>);
+    on_a_large_stack(undo_from_the_founding::<H>);
 }

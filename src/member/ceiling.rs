@@ -4,12 +4,12 @@
 //! [refusals](super::growth) of a leader cannot prevent that on a board: one command can be larger than the whole reserve, and critical
 //! commands do not pass through the leader. So every member decides when it applies the command:
 //!
-//! 1. With each raise of their edition, the members agree on a *ceiling*. It is the room for the state in the smallest of their snapshots,
-//!    beside all sessions and members that the group may get. Every group raises its edition once after its founding.
+//! 1. The group has a *ceiling*: the room for the state in a snapshot, beside all sessions and members that the group may get. A group
+//!    [for boards](Config::for_boards) begins with one. With each raise of their edition, the members [agree](crate::rules::agreement) on the next.
 //! 2. A member undoes a command that has grown the state beyond the ceiling. Its response is [`Effect::Undone`].
 //! 3. Snapshots leave out the responses for which the rest of the ceiling has no room.
 //!
-//! The ceiling is part of the state, so all members undo the same commands, whatever their backend. A group without boards has none,
+//! The ceiling is part of the state, so all members undo the same commands, whatever their backend. Other groups have none,
 //! because undoing needs a clone of the state for each command.
 
 use super::encoded::{Command, Encoded};
@@ -19,14 +19,12 @@ use super::{Config, State};
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::event::Event;
 use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
-use crate::replica::EMPTY_SESSION;
+use crate::replica::{EMPTY_SESSION, Replica};
 use crate::rules::agreement::NO_CEILING;
 use crate::state_machine::Position;
 
 /// The most bytes of a snapshot's position, configuration and lengths.
 const HEAD: usize = 57;
-/// Half of the reserve stays free for what nobody can undo: the growth by a new leader, or by a raise.
-const SLACK: usize = LONGEST_SNAPSHOT / 16;
 
 /// What has become of a command in the log.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -68,15 +66,44 @@ impl<R: Codec> Codec for Effect<R> {
 }
 
 impl Config {
-    /// The ceiling for which this member has room, if a snapshot has so many bytes for each member.
+    /// The ceiling with which the group begins. A snapshot has so many bytes for each member.
+    pub(super) fn first_ceiling(&self, each_member: usize) -> u32 {
+        if self.is_for_boards {
+            self.ceiling_in(self.limits().snapshot, each_member)
+        } else {
+            NO_CEILING
+        }
+    }
+
+    /// The ceiling that this member asks for at a raise.
     pub(super) fn ceiling(&self, each_member: usize) -> u32 {
+        if self.is_for_boards {
+            self.ceiling_in(self.limits().snapshot.max(self.state_limit as usize), each_member)
+        } else if IS_INLINE {
+            self.ceiling_in(LONGEST_SNAPSHOT, each_member)
+        } else {
+            NO_CEILING
+        }
+    }
+
+    /// A sixteenth of the snapshot stays free for what nobody can undo: the growth by a new leader, or by a raise.
+    #[inline(never)]
+    fn ceiling_in(&self, snapshot: usize, each_member: usize) -> u32 {
         let limits = self.limits();
         let sessions = limits.sessions.saturating_mul(EMPTY_SESSION);
         let members = limits.members.saturating_mul(each_member);
-        let around = (HEAD + SLACK).saturating_add(sessions).saturating_add(members);
-        let room = u32::try_from(LONGEST_SNAPSHOT.saturating_sub(around));
-        room.ok().filter(|_| IS_INLINE).unwrap_or(NO_CEILING)
+        let around =
+            HEAD.saturating_add(sessions).saturating_add(members).saturating_add(snapshot / 16);
+        snapshot.saturating_sub(around).try_into().unwrap_or(NO_CEILING)
     }
+}
+
+/// The bytes of a board's state that has grown large without a ceiling, or else zero. Its first raise waits until these are below the
+/// ceiling, because that raise adds some.
+#[inline]
+pub(super) fn unbounded_size(replica: &Replica<Encoded<impl State>>) -> usize {
+    let is_unbounded = IS_INLINE && replica.is_too_large() && !replica.state().has_ceiling();
+    if is_unbounded { size_of_state(replica.state()) } else { 0 }
 }
 
 /// Ends a step: tells the host if a command was undone. The replica reports a due command, because that one waits.

@@ -97,10 +97,11 @@ pub struct Config {
     #[cfg(feature = "alloc")]
     pub(super) is_scaled_down: bool,
     has_long_commands: bool,
+    pub(super) is_for_boards: bool,
     limits: Limits,
     upgrades: Policy,
     /// Zero stands for the limit of the founding.
-    state_limit: u32,
+    pub(super) state_limit: u32,
     /// What a builder method could not take.
     error: Option<ConfigError>,
 }
@@ -123,6 +124,7 @@ impl Config {
             #[cfg(feature = "alloc")]
             is_scaled_down: false,
             has_long_commands: false,
+            is_for_boards: false,
             limits: MOST,
             upgrades: Policy::Raise,
             state_limit: 0,
@@ -195,6 +197,16 @@ impl Config {
     pub const fn for_streams(mut self) -> Self {
         self.has_long_commands = true;
         self.with_frame_size(FRAME)
+    }
+
+    /// The preset for a group that has or will have members without an allocator. From its founding on, every member undoes a command
+    /// after which the state would not fit [`Limits::snapshot`], less a sixteenth. That takes a clone of the state for each command.
+    ///
+    /// Without it, boards do so only once the group has raised its rules. Choose it at the founding, because it cannot change later.
+    #[must_use]
+    pub const fn for_boards(mut self) -> Self {
+        self.is_for_boards = true;
+        self
     }
 
     /// Lets a leader answer reads without messages, for nearly an election timeout after a quorum has answered it. Only
@@ -368,7 +380,9 @@ impl Config {
         ]
         .map(|it| it as u64)
         .encode(sink)?;
-        self.founders.encode(sink)
+        self.founders.encode(sink)?;
+        // Other groups keep the fingerprint that they have always had.
+        if self.is_for_boards { sink.put(b"boards") } else { Ok(()) }
     }
 
     /// The checksum of that. It names the group in each frame and request.

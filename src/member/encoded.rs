@@ -149,9 +149,9 @@ impl<S: State> Encoded<S> {
         self.edition
     }
 
-    #[cfg(feature = "alloc")]
-    pub(super) const fn drop_ceiling(&mut self) {
-        self.edition.ceiling = crate::rules::agreement::NO_CEILING;
+    /// For the state with which a group begins.
+    pub(super) const fn set_ceiling(&mut self, ceiling: u32) {
+        self.edition.ceiling = ceiling;
     }
 
     /// Whether each normal command from here on is one that a correct member has admitted.

@@ -284,6 +284,7 @@ impl<M: Mode> Member<M> {
 
     #[inline(always)]
     fn read(&mut self, now: Now, records: Records<'_>) -> Result<(), RecoverError> {
+        self.mode.state_mut().set_ceiling(self.own.config.first_ceiling(M::MEMBER_IN_SNAPSHOT));
         #[cfg(feature = "alloc")]
         if self.own.config.is_scaled_down {
             self.mode.replica_mut().scale_down();

@@ -154,16 +154,17 @@ impl Round {
         all().filter(|least| all().filter(|it| it >= least).count() >= needed).max()
     }
 
-    /// The lowest ceiling in the answers, except those that the liars may have given. A silent member may still need the group's ceiling,
-    /// so only a higher limit of the state lifts that without its answer.
+    /// The lowest ceiling of the members, except those that the liars may have named. A group's ceiling never falls. A member that is
+    /// silent in both rounds may still need it, so only a higher limit of the state lifts it without that member's answer.
     fn ceiling(&self, group: &Group, liars: usize, raises_limit: bool) -> Option<u32> {
-        let all = || self.answers.values().map(|it| it.ceiling);
+        let latest = |it: Slot| self.answers.get(&it).or(self.before.get(&it)).map(|it| it.ceiling);
+        let all = || group.members.iter().filter_map(latest);
         let lowest = all().filter(|most| all().filter(|it| it <= most).count() > liars).min()?;
-        let is_anyone_silent = self.answers.len() < group.members.len();
-        Some(if is_anyone_silent && !raises_limit {
-            lowest.min(group.edition.ceiling)
-        } else {
-            lowest
+        let may_lift = raises_limit || all().count() == group.members.len();
+        Some(match group.edition.ceiling {
+            NO_CEILING => lowest,
+            present if may_lift => present.max(lowest),
+            present => present,
         })
     }
 }
@@ -184,6 +185,8 @@ pub struct Agreement<P> {
     /// The most that this member can work with.
     most: Edition,
     has_liars: bool,
+    /// Whether the state is above the ceiling that a raise would bring.
+    lacks_room: bool,
     /// What the state had at the last call of [`settle`](Self::settle).
     edition: Edition,
     /// `None` unless this member wants more.
@@ -208,6 +211,7 @@ impl<P: Clone> Agreement<P> {
             policy,
             most: RulesNumber::NEWEST.into(),
             has_liars: false,
+            lacks_room: false,
             edition: Edition::default(),
             round: None,
             decrees: Map::new(),
@@ -265,9 +269,19 @@ impl<P: Clone> Agreement<P> {
         self.policy = Policy::Force;
     }
 
+    /// Says how many bytes the state has. This member agrees to no raise while they are above its ceiling.
+    #[inline]
+    pub const fn note_size(&mut self, bytes: usize) {
+        self.lacks_room = bytes > self.most.ceiling as usize;
+    }
+
     /// The most to which this member agrees.
     fn knows(&self) -> Edition {
-        if self.policy == Policy::Keep { self.edition } else { self.most.join(self.edition) }
+        if self.policy == Policy::Keep || self.lacks_room {
+            Edition { ceiling: self.most.ceiling, ..self.edition }
+        } else {
+            self.most.join(self.edition)
+        }
     }
 
     /// Whether [`settle`](Self::settle) has nothing to do while the state has this edition.
@@ -450,10 +464,10 @@ impl<P: Clone> Agreement<P> {
     /// What to show to operators while the state has this edition.
     #[must_use]
     pub fn standing(&self, edition: Edition) -> Standing {
-        let holders = |is_behind: bool, others: Members| match self.policy {
-            _ if !is_behind => Members::NONE,
-            Policy::Keep => Members::only(self.me),
-            _ => others,
+        let holders = |is_behind: bool, others: Members| match is_behind {
+            false => Members::NONE,
+            true if self.policy == Policy::Keep || self.lacks_room => Members::only(self.me),
+            true => others,
         };
         let HeldBy { rules, version, state_limit } = self.held_by;
         let held_by = HeldBy {

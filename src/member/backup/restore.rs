@@ -71,6 +71,7 @@ impl First {
         state: S,
         voters: Members,
         floor: u64,
+        ceiling: u32,
     ) -> Result<Self, BackupError> {
         if former.len() > LONGEST_SNAPSHOT {
             return Err(BackupError::TooLarge);
@@ -87,8 +88,7 @@ impl First {
         replica.begin_group(at, |it| {
             // No member of the new group completes a merge that was under way.
             it.pieces.clear();
-            // No board founds a group from a backup.
-            it.drop_ceiling();
+            it.set_ceiling(ceiling);
             Ok::<_, BackupError>(())
         })?;
         let mut snapshot = Vec::new();
@@ -159,8 +159,9 @@ impl<M: Mode> Member<M> {
             source.former.check()?;
             let content = source.content(M::NUMBER & !MERGES)?;
             let former = M::snapshot_in(content, &source.former, keys.as_ref())?;
-            let first =
-                First::new(former, state.clone(), own.config.founding_slots(), source.floor)?;
+            let voters = own.config.founding_slots();
+            let ceiling = own.config.first_ceiling(M::MEMBER_IN_SNAPSHOT);
+            let first = First::new(former, state.clone(), voters, source.floor, ceiling)?;
             let restored = Restored {
                 checksum: source.checksum().ok_or(BackupError::Damaged)?,
                 floor: source.floor,

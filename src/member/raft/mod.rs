@@ -11,6 +11,7 @@ pub(super) mod tap;
 mod upgrade;
 
 use super::buffers::Encoding;
+use super::ceiling;
 use super::encoded::{Command, Encoded};
 use super::entries::NewEntries;
 use super::frames::{Fragment, Fragments};
@@ -457,6 +458,7 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
             if !self.lists_founders && self.replica.raft().leads() {
                 self.enter_founders(cx);
             }
+            self.agreement.note_size(ceiling::unbounded_size(&self.replica));
             if !self.agreement.is_settled(self.replica.state().edition()) {
                 self.follow_agreement(cx);
             }

@@ -738,3 +738,53 @@ fn a_member_in_a_static_begins_with_a_backup() {
     let member = Member::<Plain>::recover_in(place, old.now, start, [&[], &[]]).unwrap();
     assert_eq!(member.state().figures(), [5, 0, 0]);
 }
+
+/// A command sets the number of its bytes.
+#[derive(Clone)]
+struct Blob(u32);
+
+impl quorate::StateMachine for Blob {
+    type Command = u32;
+    type Response = ();
+
+    fn apply(&mut self, _: quorate::Position, length: &u32) {
+        self.0 = *length;
+    }
+
+    fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        sink.put(&vec![7; self.0 as usize])
+    }
+
+    fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+        self.0 = bytes.len() as u32;
+        Ok(())
+    }
+}
+
+/// Whether the group takes a command after which its state is larger than a snapshot of 4,096 bytes.
+fn passes_its_limit(group: &mut Sandbox<impl AnyMode<State = Blob>>) -> bool {
+    let outcome = group.ask(0, &Request::Normal(5_000)).unwrap();
+    assert_eq!(group.ask(0, &Request::Normal(3_000)), Ok(Outcome::Done(())));
+    outcome != Outcome::Refused(Refusal::StateTooLarge)
+}
+
+fn restore_for_boards<M: AnyMode<State = Blob>>() {
+    let limits = Limits { snapshot: 4_096, sessions: 8, members: 4, ..SMALL };
+    let for_servers = Sandbox::<M>::config(4).with_limits(limits);
+    let for_boards = for_servers.clone().for_boards();
+    for (former, next) in [(&for_servers, &for_boards), (&for_boards, &for_servers)] {
+        let old = &mut Sandbox::<M>::new(former, Blob(0), 1).unwrap();
+        assert_eq!(passes_its_limit(old), *former == for_servers);
+        let backup = Backup::new(&backup(old, 0), former, 0);
+        let config = Sandbox::<M>::successor(next);
+        let new = &mut Sandbox::<M>::restored(&config, Blob(0), &backup, 77).unwrap();
+        assert_eq!(found(new), Ok(()));
+        assert_eq!(passes_its_limit(new), *next == for_servers);
+    }
+}
+
+#[test]
+fn servers_have_a_ceiling_only_if_their_own_founding_is_for_boards() {
+    restore_for_boards::<Raft<Blob>>();
+    restore_for_boards::<Hybrid<Blob, TestKeys>>();
+}

@@ -44,6 +44,7 @@ fn config(node: impl Fn(Node, u8) -> Node) -> Config {
         GroupId::new(GROUP),
         (0..BOARDS).map(|it| node(Node::new(NodeId::new(it.into())), it)),
     )
+    .for_boards()
     .with_explicit_founding()
     .with_limits(LIMITS)
     .with_frame_size(FRAME)

@@ -120,6 +120,7 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
         if !Self::is_hybrid() && rng.below(3) == 0 {
             config = config.with_read_lease(Clock::MOST_DRIFT);
         }
+        config.is_for_boards = IS_INLINE;
         config.reports_applied = !IS_INLINE && rng.below(2) == 0;
         #[cfg(feature = "alloc")]
         if Rng::new(!setup.seed).below(2) == 0 {
