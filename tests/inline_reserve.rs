@@ -9,6 +9,7 @@ use quorate::id::NodeId;
 use quorate::limits::{BOARD, Limits, PROPOSALS};
 use quorate::member::client::{Input::Ask, Outcome, Refusal, Request};
 use quorate::member::{Hybrid, Mode, Output, Raft};
+use quorate::rules::Policy;
 use quorate::{Event, Position, StateMachine, time::Span};
 
 /// So many bytes.
@@ -420,8 +421,7 @@ fn a_command_that_adds_more_than_a_snapshot_is_undone() {
 }
 
 /// Commands of falling sizes find the ceiling. Then each session gets a long response.
-fn fill_up<M: Board>() {
-    let group = &mut founded::<M>(1_000);
+fn fill_up<M: Board>(group: &mut Sandbox<M>) {
     let step = (0..BOARD.snapshot as u32).rev().find(|it| ask(group, 0, (*it, 120)) != TOO_LARGE);
     assert!(size(group) >= at_the_limit::<M>() + LAST_STEP, "{step:?}");
     (0..2 * BOARD.sessions).for_each(|_| _ = ask_anew(group, (0, 120)));
@@ -431,6 +431,17 @@ fn fill_up<M: Board>() {
 
 #[test]
 fn a_state_at_the_ceiling_fits_a_snapshot_with_all_sessions() {
-    on_a_large_stack(fill_up::<R>);
-    on_a_large_stack(fill_up::<H>);
+    on_a_large_stack(|| fill_up(&mut founded::<R>(1_000)));
+    on_a_large_stack(|| fill_up(&mut founded::<H>(1_000)));
+}
+
+fn before_any_raise<M: Board>() -> Sandbox<M> {
+    let config = Sandbox::<M>::config(4).with_limits(Limits { members: 5, ..BOARD });
+    Sandbox::new(&config.for_boards().with_upgrades(Policy::Keep), Heap(0), 1).unwrap()
+}
+
+#[test]
+fn responses_do_not_overfill_a_group_for_boards_before_its_first_raise() {
+    on_a_large_stack(|| fill_up(&mut before_any_raise::<R>()));
+    on_a_large_stack(|| fill_up(&mut before_any_raise::<H>()));
 }

@@ -9,8 +9,8 @@
 //! 2. A member undoes a command that has grown the state beyond the ceiling. Its response is [`Effect::Undone`].
 //! 3. Snapshots leave out the responses for which the rest of the ceiling has no room.
 //!
-//! The ceiling is part of the state, so all members undo the same commands, whatever their backend. Other groups have none,
-//! because undoing needs a clone of the state for each command.
+//! The ceiling is part of the state, so all members undo the same commands, whatever their backend. A group of servers has
+//! none by default, because undoing needs a clone of the state for each command.
 
 use super::encoded::{Command, Encoded};
 use super::growth::{checksum_of, size_of_state};

@@ -175,13 +175,12 @@ impl<R: Codec> Sessions<R> {
     }
 
     /// Keeps the responses within their [allowance](super::responses). Programs with rules 7 store all, and so do those of a hybrid group
-    /// without a number.
+    /// without a number. No such program is in a group that has a ceiling.
     #[cfg_attr(feature = "alloc", inline(always))]
     fn keep_allowance(&mut self, state: &impl StateMachine, has_liars: bool, at: Index) {
         let room = state.room_below_ceiling();
-        if self.allowance.is_exceeded(room)
-            && state.rules_number().map_or(!has_liars, |it| it >= RulesNumber::EIGHTH)
-        {
+        let has_rules = || state.rules_number().map_or(!has_liars, |it| it >= RulesNumber::EIGHTH);
+        if self.allowance.is_exceeded(room) && (room < usize::MAX || has_rules()) {
             self.leave_responses_out(room, at);
         }
     }
