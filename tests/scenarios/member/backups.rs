@@ -739,33 +739,10 @@ fn a_member_in_a_static_begins_with_a_backup() {
     assert_eq!(member.state().figures(), [5, 0, 0]);
 }
 
-/// A command sets the number of its bytes.
-#[derive(Clone)]
-struct Blob(u32);
-
-impl quorate::StateMachine for Blob {
-    type Command = u32;
-    type Response = ();
-
-    fn apply(&mut self, _: quorate::Position, length: &u32) {
-        self.0 = *length;
-    }
-
-    fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-        sink.put(&vec![7; self.0 as usize])
-    }
-
-    fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
-        self.0 = bytes.len() as u32;
-        Ok(())
-    }
-}
-
 /// Whether the group takes a command after which its state is larger than a snapshot of 4,096 bytes.
 fn passes_its_limit(group: &mut Sandbox<impl AnyMode<State = Blob>>) -> bool {
-    let outcome = group.ask(0, &Request::Normal(5_000)).unwrap();
-    assert_eq!(group.ask(0, &Request::Normal(3_000)), Ok(Outcome::Done(())));
-    outcome != Outcome::Refused(Refusal::StateTooLarge)
+    assert!(matches!(group.ask(0, &Request::Normal(1_000)), Ok(Outcome::Done(_))));
+    group.ask(0, &Request::Normal(5_000)).unwrap() != Outcome::Refused(Refusal::StateTooLarge)
 }
 
 fn restore_for_boards<M: AnyMode<State = Blob>>() {
@@ -773,11 +750,12 @@ fn restore_for_boards<M: AnyMode<State = Blob>>() {
     let for_servers = Sandbox::<M>::config(4).with_limits(limits);
     let for_boards = for_servers.clone().for_boards();
     for (former, next) in [(&for_servers, &for_boards), (&for_boards, &for_servers)] {
-        let old = &mut Sandbox::<M>::new(former, Blob(0), 1).unwrap();
-        assert_eq!(passes_its_limit(old), *former == for_servers);
+        let old = &mut Sandbox::<M>::new(former, Blob::default(), 1).unwrap();
+        old.run(Span::secs(2));
         let backup = Backup::new(&backup(old, 0), former, 0);
+        assert_eq!(passes_its_limit(old), *former == for_servers);
         let config = Sandbox::<M>::successor(next);
-        let new = &mut Sandbox::<M>::restored(&config, Blob(0), &backup, 77).unwrap();
+        let new = &mut Sandbox::<M>::restored(&config, Blob::default(), &backup, 77).unwrap();
         assert_eq!(found(new), Ok(()));
         assert_eq!(passes_its_limit(new), *next == for_servers);
     }
