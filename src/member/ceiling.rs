@@ -65,6 +65,19 @@ impl<R: Codec> Codec for Effect<R> {
     }
 }
 
+/// What a member remembers of the entries that it has undone. No snapshot contains it.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Undone {
+    /// Whether the last entry was a due command, and was undone. A leader would otherwise append it again and again.
+    pub(super) due_waits: bool,
+    /// Whether the host is still to be told of another entry.
+    is_unreported: bool,
+}
+
+impl Undone {
+    pub(super) const NOTHING: Self = Self { due_waits: false, is_unreported: false };
+}
+
 impl Config {
     /// The ceiling with which the group begins. A snapshot has so many bytes for each member.
     pub(super) fn first_ceiling(&self, each_member: usize) -> u32 {
@@ -109,7 +122,7 @@ pub(super) fn unbounded_size(replica: &Replica<Encoded<impl State>>) -> usize {
 /// Ends a step: tells the host if a command was undone. The replica reports a due command, because that one waits.
 #[inline]
 pub(super) fn report(state: &mut Encoded<impl State>, cx: &mut Context<'_>) {
-    if core::mem::take(&mut state.has_undone_other) {
+    if core::mem::take(&mut state.undone.is_unreported) {
         cx.event(Event::StateTooLarge { limit: state.edition().ceiling });
     }
 }
@@ -135,12 +148,12 @@ impl<S: State> Encoded<S> {
     ) -> Effect<S::Response> {
         let is_bounded = self.has_ceiling() && !matches!(entry, Command::Raise(_));
         let before = if is_bounded { size_of_state(self) } else { usize::MAX };
-        self.has_undone_due = false;
+        self.undone.due_waits = false;
         let Some(command) = self.complete(at, entry) else {
             if self.has_outgrown(before) {
                 // The merge of this piece is lost, and its leader repeats it after a pause.
                 self.pieces.clear();
-                self.has_undone_other = true;
+                self.undone.is_unreported = true;
             }
             return Effect::Skipped;
         };
@@ -151,8 +164,8 @@ impl<S: State> Encoded<S> {
         if self.has_outgrown(before) && !self.inner.has_failed() && checksum_of(&former) == checksum
         {
             self.inner = former;
-            self.has_undone_due = matches!(entry, Command::Due);
-            self.has_undone_other |= !self.has_undone_due;
+            self.undone.due_waits = matches!(entry, Command::Due);
+            self.undone.is_unreported |= !self.undone.due_waits;
             return Effect::Undone;
         }
         self.effects.note_command(at, command);

@@ -15,7 +15,7 @@
 //! - the merges of a leader that may lie, because no follower can check a piece.
 
 use super::Stop;
-use super::ceiling::Effect;
+use super::ceiling::{Effect, Undone};
 use super::config::FIRST_RULES;
 use super::effects::Effects;
 use super::growth::size_of_state;
@@ -123,10 +123,7 @@ pub(super) struct Encoded<S: StateMachine> {
     pub(super) has_liars: bool,
     /// Whether this program has met an entry or a snapshot that it cannot read.
     is_outdated: bool,
-    /// Whether the last entry was a due command that was undone. A leader would otherwise append it again and again.
-    pub(super) has_undone_due: bool,
-    /// Whether the host is still to be told that another entry was undone.
-    pub(super) has_undone_other: bool,
+    pub(super) undone: Undone,
     pub(super) effects: Effects<S::Command, S::Response>,
 }
 
@@ -139,8 +136,7 @@ impl<S: State> Encoded<S> {
             edition: Edition::new(FIRST_RULES, 1),
             has_liars: false,
             is_outdated: false,
-            has_undone_due: false,
-            has_undone_other: false,
+            undone: Undone::NOTHING,
             effects: Effects::new(),
         }
     }
@@ -368,7 +364,7 @@ impl<S: State> StateMachine for Encoded<S> {
     }
 
     fn waits_for_room(&self) -> bool {
-        self.has_undone_due
+        self.undone.due_waits
     }
 
     fn council(&self) -> Option<Members> {
@@ -450,7 +446,7 @@ impl<S: State> StateMachine for Encoded<S> {
         self.inner.set_group_version(edition.version);
         self.effects.note_restore();
         self.edition = edition;
-        self.has_undone_due = false;
+        self.undone.due_waits = false;
         self.pieces.clear();
         self.pieces.shrink();
         self.pieces.extend(pieces).map_err(|_| Malformed)
