@@ -4,18 +4,18 @@
 #![cfg(not(feature = "alloc"))]
 
 use quorate::__private::agreement::{Agreement, Edition, Group, Message, NO_CEILING, Numbers};
-use quorate::__private::sandbox::{Note, Sandbox, SandboxKeys, TestKeys};
+use quorate::__private::sandbox::{CLIENTS, Disk, Note, Sandbox, SandboxKeys, TestKeys};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::crdt::{Delta, Document};
 use quorate::group::Mergeable;
 use quorate::hlc::Stamp;
-use quorate::id::{Members, Slot};
+use quorate::id::{Members, NodeId, Slot};
 use quorate::limits::{BOARD, Limits, QUERIES};
 use quorate::member::client::{Outcome, Refusal, Request};
-use quorate::member::{Hybrid, Merging, Mode, Output, Raft};
+use quorate::member::{Config, Hybrid, Keys, Merging, Mode, Output, Raft};
 use quorate::rules::{Policy, RulesNumber};
 use quorate::time::{Instant, Span, Wall};
-use quorate::{Event, Position, StateMachine};
+use quorate::{Event, Machine, Position, StateMachine};
 use std::cell::Cell;
 
 /// A state with some padding, one lease, one task, and a document of counters.
@@ -544,4 +544,221 @@ fn undo_from_the_founding<M: Board>() {
 fn a_group_for_boards_has_its_ceiling_before_any_raise() {
     on_a_large_stack(undo_from_the_founding::<R>);
     on_a_large_stack(undo_from_the_founding::<H>);
+}
+
+/// Four founders of a group for boards, with a slot for a fifth node.
+fn for_boards<M: Board>(snapshot: usize) -> Config {
+    let limits = Limits { members: 5, snapshot, ..BOARD };
+    Sandbox::<M>::config(4).with_limits(limits).for_boards()
+}
+
+/// The new node has empty files, and the log has a command that was undone.
+fn join<M: Board>(policy: Policy) {
+    let config = for_boards::<M>(BOARD.snapshot).with_upgrades(policy);
+    let group = &mut Sandbox::<M>::new(&config, empty(), 1).unwrap();
+    assert_eq!(ask(group, Command::Resize(100)), DONE);
+    assert_eq!(ask(group, Command::Resize(SNAPSHOT)), TOO_LARGE);
+    let node = NodeId::new(5);
+    group.add_host(node, Disk::default()).unwrap();
+    if let Some(keys) = M::Keys::of(5) {
+        let request = Request::Add(node, keys.public());
+        assert_eq!(group.ask(CLIENTS - 1, &request), Ok(Outcome::Changed));
+    }
+    group.run(Span::secs(5));
+    assert!(group.members().all(|it| it.voters().count() == 5));
+    assert!(group.members().all(|it| it.state().padding == 100));
+    let padding = fill(group);
+    assert_eq!(ask(group, Command::Resize(padding + 1)), TOO_LARGE);
+    restart_all(group);
+    assert!(group.members().all(|it| it.state().padding == padding));
+}
+
+#[test]
+fn a_node_that_joins_a_group_for_boards_undoes_the_same_commands() {
+    on_a_large_stack(|| join::<R>(Policy::Keep));
+    on_a_large_stack(|| join::<R>(Policy::Raise));
+    on_a_large_stack(|| join::<H>(Policy::Keep));
+    on_a_large_stack(|| join::<H>(Policy::Raise));
+}
+
+/// A founder is down, so the others still ask for the first raise when the state passes the ceiling.
+fn sleep_while_the_raise_waits<M: Board>() {
+    let padding = fill(&mut founded::<M>()) + 50;
+    let group = &mut founded_with::<M>(Policy::Keep);
+    group.config = group.config.clone().with_upgrades(Policy::Raise);
+    group.crash(3);
+    (0..3).for_each(|at| group.start(at).unwrap());
+    group.run(Span::secs(2));
+    assert_eq!(ask(group, Command::Resize(padding)), DONE);
+    group.run(Span::secs(1));
+    let deadline = group.members().filter_map(|it| it.deadline()).min().unwrap();
+    let overdue = group.now.mono.since(deadline);
+    assert!(overdue < Span::millis(10), "a deadline has passed {overdue:?} ago");
+}
+
+#[test]
+fn a_raft_board_sleeps_while_the_first_raise_waits_for_room() {
+    on_a_large_stack(sleep_while_the_raise_waits::<R>);
+}
+
+#[test]
+fn a_hybrid_board_sleeps_while_the_first_raise_waits_for_room() {
+    on_a_large_stack(sleep_while_the_raise_waits::<H>);
+}
+
+/// The members restart one by one with a higher limit.
+fn lift_by_the_limit<M: Board>(policy: Policy) {
+    let config = for_boards::<M>(BOARD.snapshot / 2);
+    let group = &mut Sandbox::<M>::new(&config, empty(), 1).unwrap();
+    fill(group);
+    group.config = config.with_state_limit(BOARD.snapshot).with_upgrades(policy);
+    for at in 0..group.hosts.len() {
+        group.start(at).unwrap();
+        group.run(Span::secs(2));
+    }
+    assert!(group.members().all(|it| it.state_limit() == BOARD.snapshot));
+    assert_eq!(ask(group, Command::Resize(SNAPSHOT / 2)), DONE);
+}
+
+#[test]
+fn a_higher_limit_lifts_the_ceiling_of_a_group_for_boards() {
+    on_a_large_stack(|| lift_by_the_limit::<R>(Policy::Raise));
+    on_a_large_stack(|| lift_by_the_limit::<H>(Policy::Raise));
+    on_a_large_stack(|| lift_by_the_limit::<H>(Policy::Force));
+}
+
+#[test]
+fn a_forced_limit_lifts_the_ceiling_once_all_members_ask_for_it() {
+    on_a_large_stack(|| lift_by_the_limit::<R>(Policy::Force));
+}
+
+/// All members get the second version, but one of them has no room for a higher limit and does not ask for it.
+fn keep_the_ceiling_with_the_limit<M: Board>() {
+    let config = for_boards::<M>(BOARD.snapshot / 2);
+    let group = &mut Sandbox::<M>::new(&config, empty(), 1).unwrap();
+    group.run(Span::secs(2));
+    RELEASE.set(2);
+    group.start(3).unwrap();
+    group.config = config.with_state_limit(BOARD.snapshot);
+    (0..3).for_each(|at| group.start(at).unwrap());
+    group.run(Span::secs(3));
+    assert!(group.members().all(|it| it.group_version() == 2));
+    assert!(group.members().all(|it| it.state_limit() == BOARD.snapshot / 2));
+    assert_eq!(ask(group, Command::Resize(SNAPSHOT * 3 / 4)), TOO_LARGE);
+}
+
+#[test]
+fn a_raft_group_for_boards_keeps_its_ceiling_while_it_keeps_its_limit() {
+    on_a_large_stack(keep_the_ceiling_with_the_limit::<R>);
+}
+
+#[test]
+fn a_hybrid_group_for_boards_keeps_its_ceiling_while_it_keeps_its_limit() {
+    on_a_large_stack(keep_the_ceiling_with_the_limit::<H>);
+}
+
+/// Without the preset, the same limits have room for the command.
+#[test]
+fn a_group_for_boards_with_a_tiny_snapshot_is_refused_or_can_grow() {
+    on_a_large_stack(|| {
+        let config = Sandbox::<R>::config(3).with_limits(Limits { snapshot: 640, ..BOARD });
+        let plain = &mut Sandbox::<R>::new(&config, empty(), 1).unwrap();
+        assert_eq!(ask(plain, Command::Resize(1)), DONE);
+        if let Ok(group) = &mut Sandbox::<R>::new(&config.for_boards(), empty(), 1) {
+            assert_eq!(ask(group, Command::Resize(1)), DONE);
+        }
+    });
+}
+
+/// The founders begin with the largest state that they take. A later leader adds half of the sixteenth that the manual allows.
+fn greet_a_large_first_state<M: Board>() {
+    let config = for_boards::<M>(BOARD.snapshot);
+    let found = |padding| Sandbox::<M>::new(&config, Store { padding, ..empty() }, 1).ok();
+    let group = &mut (0..SNAPSHOT).rev().find_map(found).unwrap();
+    (0..BOARD.sessions).for_each(|_| _ = ask_anew(group, Command::Read));
+    assert_eq!(ask(group, Command::Greet(SNAPSHOT / 32)), DONE);
+    assert_outlasts_restarts(group);
+}
+
+#[test]
+fn a_first_state_of_a_raft_group_leaves_room_for_the_next_leader() {
+    on_a_large_stack(greet_a_large_first_state::<R>);
+}
+
+#[test]
+fn a_first_state_of_a_hybrid_group_leaves_room_for_the_next_leader() {
+    on_a_large_stack(greet_a_large_first_state::<H>);
+}
+
+/// The state just fits a snapshot. The members restart at once, so they answer each other before they have applied its last command again.
+fn restart_with_a_state_that_just_fits(policy: Policy) {
+    let padding = fill(&mut founded::<H>()) + SNAPSHOT / 16 + 175;
+    let group = &mut founded_with::<H>(Policy::Keep);
+    assert_eq!(ask(group, Command::Resize(padding)), DONE);
+    group.config = group.config.clone().with_upgrades(policy);
+    assert_outlasts_restarts(group);
+}
+
+#[test]
+fn a_hybrid_group_that_just_fits_goes_on_without_a_raise() {
+    on_a_large_stack(|| restart_with_a_state_that_just_fits(Policy::Keep));
+}
+
+#[test]
+fn the_first_raise_of_a_hybrid_group_waits_for_room_also_after_a_restart() {
+    on_a_large_stack(|| restart_with_a_state_that_just_fits(Policy::Raise));
+}
+
+/// A state of so many bytes, which never shrinks. A command names the next size and has a long response.
+#[derive(Clone, PartialEq, Eq, Debug)]
+struct Archive(u32);
+
+impl StateMachine for Archive {
+    type Command = u32;
+    type Response = [u64; 12];
+
+    fn apply(&mut self, _: Position, bytes: &u32) -> [u64; 12] {
+        self.0 = self.0.max(*bytes);
+        [u64::MAX; 12]
+    }
+
+    fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        sink.put(&vec![7; self.0 as usize])
+    }
+
+    fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
+        self.0 = bytes.len() as u32;
+        Ok(())
+    }
+}
+
+/// A founder is lost. The state fits a snapshot, but not beside the responses, which only rules 8 leave out.
+fn force_the_rules(bytes: u32) {
+    type Group = Sandbox<Raft<Archive>>;
+    let config = Group::config(3).with_limits(Limits { members: 3, ..BOARD });
+    let first = config.clone().with_upgrades(Policy::Keep);
+    let group = &mut Group::new(&first, Archive(0), 1).unwrap();
+    for _ in 0..BOARD.sessions {
+        group.users[0] = group.new_user(0).unwrap();
+        group.ask(0, &Request::Normal(0)).unwrap();
+    }
+    group.crash(2);
+    group.ask(0, &Request::Normal(bytes)).unwrap();
+    group.config = config.with_upgrades(Policy::Force);
+    for _ in 0..BOARD.entries {
+        (0..2).for_each(|at| group.start(at).unwrap());
+        group.run(Span::secs(2));
+    }
+    let applied = |it: &Group| it.members().map(|it| it.applied().entry.index).max();
+    let before = applied(group);
+    (0..2).for_each(|at| group.start(at).unwrap());
+    group.run(Span::secs(2));
+    assert!(applied(group) > before, "the group stands still with a state of {bytes} bytes");
+    assert!(group.members().all(|it| it.rules_number() == RulesNumber::NEWEST));
+}
+
+#[test]
+fn forced_rules_free_a_snapshot_from_responses_also_above_the_ceiling() {
+    on_a_large_stack(|| force_the_rules(SNAPSHOT - 700));
+    on_a_large_stack(|| force_the_rules(SNAPSHOT - 600));
 }
