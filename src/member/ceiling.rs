@@ -20,11 +20,13 @@ use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::event::Event;
 use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
 use crate::replica::{EMPTY_SESSION, Replica};
-use crate::rules::agreement::NO_CEILING;
+use crate::rules::agreement::{Agreement, NO_CEILING, ceiling_in};
 use crate::state_machine::Position;
 
 /// The most bytes of a snapshot's position, configuration and lengths.
 const HEAD: usize = 57;
+/// The bytes of an edition with a ceiling in a snapshot, and of the length of no pieces.
+const EDITION: usize = 19;
 
 /// What has become of a command in the log.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -79,44 +81,58 @@ impl Undone {
 }
 
 impl Config {
-    /// The ceiling with which the group begins. A snapshot has so many bytes for each member.
-    pub(super) fn first_ceiling(&self, each_member: usize) -> u32 {
-        if self.is_for_boards {
-            self.ceiling_in(self.limits().snapshot, each_member)
-        } else {
-            NO_CEILING
-        }
-    }
-
-    /// The ceiling that this member asks for at a raise.
-    pub(super) fn ceiling(&self, each_member: usize) -> u32 {
-        if self.is_for_boards {
-            self.ceiling_in(self.limits().snapshot.max(self.state_limit as usize), each_member)
-        } else if IS_INLINE {
-            self.ceiling_in(LONGEST_SNAPSHOT, each_member)
-        } else {
-            NO_CEILING
-        }
-    }
-
-    /// A sixteenth of the snapshot stays free for what nobody can undo: the growth by a new leader, or by a raise.
+    /// The most bytes of a snapshot beside the state and the responses, if it has so many for each member.
     #[inline(never)]
-    fn ceiling_in(&self, snapshot: usize, each_member: usize) -> u32 {
+    fn around_state(&self, each_member: usize) -> u32 {
         let limits = self.limits();
         let sessions = limits.sessions.saturating_mul(EMPTY_SESSION);
         let members = limits.members.saturating_mul(each_member);
-        let around =
-            HEAD.saturating_add(sessions).saturating_add(members).saturating_add(snapshot / 16);
-        snapshot.saturating_sub(around).try_into().unwrap_or(NO_CEILING)
+        bytes(HEAD.saturating_add(sessions).saturating_add(members))
+    }
+
+    /// The ceiling with which the group begins.
+    #[inline(never)]
+    pub(super) fn first_ceiling(&self, each_member: usize) -> u32 {
+        let ceiling = ceiling_in(bytes(self.limits().snapshot), self.around_state(each_member));
+        if self.is_for_boards { ceiling } else { NO_CEILING }
+    }
+
+    /// Whether a first state of so many bytes is below that ceiling.
+    pub(super) fn has_room_for_first_state(&self, state: usize, each_member: usize) -> bool {
+        bytes(state.saturating_add(EDITION)) <= self.first_ceiling(each_member)
+    }
+
+    /// Tells an agreement which ceiling to ask for.
+    #[inline(always)]
+    pub(super) fn add_ceiling<P: Clone>(
+        &self,
+        to: Agreement<P>,
+        each_member: usize,
+    ) -> Agreement<P> {
+        let around = self.around_state(each_member);
+        if self.is_for_boards {
+            to.with_ceiling_below_limit(around)
+        } else if IS_INLINE {
+            to.with_ceiling(ceiling_in(bytes(LONGEST_SNAPSHOT), around))
+        } else {
+            to
+        }
     }
 }
 
-/// The bytes of a board's state that has grown large without a ceiling, or else zero. Its first raise waits until these are below the
-/// ceiling, because that raise adds some.
+fn bytes(count: usize) -> u32 {
+    count.try_into().unwrap_or(u32::MAX)
+}
+
+/// Whether a board's state is known to have room for the first raise, which adds an edition to it. A member that has just started does
+/// not know that, because it has not applied its log yet.
 #[inline]
-pub(super) fn unbounded_size(replica: &Replica<Encoded<impl State>>) -> usize {
-    let is_unbounded = IS_INLINE && replica.is_too_large() && !replica.state().has_ceiling();
-    if is_unbounded { size_of_state(replica.state()) } else { 0 }
+pub(super) fn has_room_for_raise(replica: &Replica<Encoded<impl State>>) -> bool {
+    if !IS_INLINE || replica.state().has_ceiling() {
+        return true;
+    }
+    let is_current = replica.applied().entry.term == replica.raft().log().last().term;
+    is_current && replica.fits_without_responses(EDITION)
 }
 
 /// Ends a step: tells the host if a command was undone. The replica reports a due command, because that one waits.

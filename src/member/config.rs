@@ -101,7 +101,7 @@ pub struct Config {
     limits: Limits,
     upgrades: Policy,
     /// Zero stands for the limit of the founding.
-    pub(super) state_limit: u32,
+    state_limit: u32,
     /// What a builder method could not take.
     error: Option<ConfigError>,
 }
@@ -290,12 +290,17 @@ impl Config {
         Limits { batch_bytes, chunk: self.limits.chunk.min(room), ..self.limits }
     }
 
-    /// The part in upgrades of the member in this slot.
-    pub(super) fn agreement<S: State, P: Clone>(&self, me: Slot) -> Agreement<P> {
+    /// The part in upgrades of the member in this slot. A snapshot has so many bytes for each member.
+    pub(super) fn agreement<S: State, P: Clone>(
+        &self,
+        me: Slot,
+        each_member: usize,
+    ) -> Agreement<P> {
         let is_higher = self.state_limit as usize > self.limits.snapshot;
-        Agreement::new(me, self.upgrades)
+        let agreement = Agreement::new(me, self.upgrades)
             .of_version(S::newest_version())
-            .with_state_limit(if is_higher { self.state_limit } else { 0 })
+            .with_state_limit(if is_higher { self.state_limit } else { 0 });
+        self.add_ceiling(agreement, each_member)
     }
 
     pub(super) fn founding_slots(&self) -> Members {
@@ -330,7 +335,8 @@ impl Config {
         let fixed = state.saturating_add(AROUND_STATE).saturating_add(sessions);
         let with = |members: usize| fixed.saturating_add(members.saturating_mul(each_member));
         let fits = with(self.founders.len()) <= limits.snapshot
-            && with(limits.members) <= LONGEST_SNAPSHOT;
+            && with(limits.members) <= LONGEST_SNAPSHOT
+            && self.has_room_for_first_state(state, each_member);
         if fits { Ok(()) } else { Err(ConfigError::Snapshot) }
     }
 

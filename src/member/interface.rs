@@ -244,7 +244,7 @@ impl fmt::Display for RecoverError {
         match self {
             Self::Config(error) => error.fmt(f),
             Self::OtherNode(node) => write!(f, "the files belong to node {node}; give each node its own"),
-            Self::OtherConfig => f.write_str("the files were written with another group id or operator, or with other founders, limits or modes; start with the former ones"),
+            Self::OtherConfig => f.write_str("the files were written with another group id or operator, or with other founders, limits, presets or modes; start with the former ones"),
             Self::NoWallClock => f.write_str("a hybrid member needs the wall clock; give it `Now::both`"),
             Self::Damaged => write!(f, "the files are damaged, or no member's; if they are the right ones, {REPLACE}"),
             Self::Unreadable => f.write_str("this program cannot read the files; start the program that wrote them, or a newer one"),

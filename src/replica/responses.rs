@@ -32,6 +32,10 @@ impl Allowance {
         it
     }
 
+    pub(super) const fn used(self) -> usize {
+        self.used as usize
+    }
+
     pub(super) const fn most(self) -> usize {
         self.most as usize
     }

@@ -325,6 +325,11 @@ impl<R: Codec> Sessions<R> {
         self.table.get(&client)
     }
 
+    /// The bytes of the responses in a snapshot, if they have an allowance.
+    pub(super) const fn bytes_of_responses(&self) -> usize {
+        self.allowance.used()
+    }
+
     pub(super) fn len(&self) -> usize {
         self.table.len()
     }

@@ -171,6 +171,13 @@ impl<S: StateMachine> Replica<S> {
         self.is_too_large() && !self.has_room_for(1)
     }
 
+    /// Whether a snapshot without responses has room for so many bytes more, and for the sessions and members that may still come.
+    pub(crate) fn fits_without_responses(&self, more: usize) -> bool {
+        let most = self.most_for_commands().saturating_add(self.sessions.bytes_of_responses());
+        !self.is_too_large()
+            || self.snapshot_size().is_some_and(|it| it.saturating_add(more) <= most)
+    }
+
     /// Whether the rest of the log is kept for commands that shrink the state.
     pub(super) fn spares_log(&self) -> bool {
         self.overflows() && self.size.reserved.is_some() && self.is_in_last_quarter_of_log()

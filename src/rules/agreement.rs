@@ -17,7 +17,7 @@
 #[cfg(test)]
 mod tests;
 
-pub use super::edition::{Edition, NO_CEILING, Numbers};
+pub use super::edition::{Edition, NO_CEILING, Numbers, ceiling_in};
 
 use super::{Policy, RulesNumber};
 use crate::bounded::{List, Map};
@@ -185,7 +185,9 @@ pub struct Agreement<P> {
     /// The most that this member can work with.
     most: Edition,
     has_liars: bool,
-    /// Whether the state is above the ceiling that a raise would bring.
+    /// If the ceiling follows from the limit of the state: the bytes of a snapshot beside that state.
+    around_state: Option<u32>,
+    /// Whether the state has no room for what a raise adds.
     lacks_room: bool,
     /// What the state had at the last call of [`settle`](Self::settle).
     edition: Edition,
@@ -211,6 +213,7 @@ impl<P: Clone> Agreement<P> {
             policy,
             most: RulesNumber::NEWEST.into(),
             has_liars: false,
+            around_state: None,
             lacks_room: false,
             edition: Edition::default(),
             round: None,
@@ -250,6 +253,13 @@ impl<P: Clone> Agreement<P> {
         self
     }
 
+    /// The same for a group whose ceiling follows from its limit of the state. A snapshot has so many bytes beside the state.
+    #[must_use]
+    pub const fn with_ceiling_below_limit(mut self, around_state: u32) -> Self {
+        self.around_state = Some(around_state);
+        self
+    }
+
     /// The same for a group in which `f` members may answer with a false ceiling.
     #[must_use]
     pub const fn among_liars(mut self) -> Self {
@@ -259,8 +269,8 @@ impl<P: Clone> Agreement<P> {
 
     /// Forgets all answers and decrees, because the slots have other owners now.
     pub fn renumber(&mut self, me: Slot) {
-        let Self { most, has_liars, edition, policy, .. } = *self;
-        *self = Self { most, has_liars, edition, ..Self::new(me, policy) };
+        let Self { most, has_liars, around_state, edition, policy, .. } = *self;
+        *self = Self { most, has_liars, around_state, edition, ..Self::new(me, policy) };
     }
 
     /// Says that the programs of all members know this edition, and that no higher one is wanted. So no silent member holds it back.
@@ -269,15 +279,15 @@ impl<P: Clone> Agreement<P> {
         self.policy = Policy::Force;
     }
 
-    /// Says how many bytes the state has. This member agrees to no raise while they are above its ceiling.
+    /// Says whether the state has room for what a raise adds to it. Without room, this member submits only a forced raise.
     #[inline]
-    pub const fn note_size(&mut self, bytes: usize) {
-        self.lacks_room = bytes > self.most.ceiling as usize;
+    pub const fn note_room(&mut self, has_room: bool) {
+        self.lacks_room = !has_room;
     }
 
     /// The most to which this member agrees.
     fn knows(&self) -> Edition {
-        if self.policy == Policy::Keep || self.lacks_room {
+        if self.policy == Policy::Keep {
             Edition { ceiling: self.most.ceiling, ..self.edition }
         } else {
             self.most.join(self.edition)
@@ -423,7 +433,11 @@ impl<P: Clone> Agreement<P> {
             rules: round.known_by(asked, needed, |it| it.rules)?,
             version: round.known_by(asked, needed, |it| it.version)?.min(self.most.version),
             state_limit,
-            ceiling: round.ceiling(group, liars, raises_limit)?,
+            ceiling: match self.around_state {
+                Some(around) if raises_limit => ceiling_in(state_limit, around),
+                Some(_) => group.edition.ceiling,
+                None => round.ceiling(group, liars, raises_limit)?,
+            },
         };
         let to = Some(agreed.join(group.edition)).filter(|it| it.exceeds(group.edition))?;
         round.has_decreed = true;
@@ -437,7 +451,8 @@ impl<P: Clone> Agreement<P> {
     /// The highest edition that `needed` members have decreed. Returns it once in a round, so the host submits the command again if it
     /// was lost. Call [`settle`](Self::settle) before.
     pub fn take_raise(&mut self, needed: usize) -> Option<Raise<P>> {
-        let round = self.round.as_mut().filter(|it| !it.has_raised)?;
+        let waits = self.lacks_room && self.policy != Policy::Force;
+        let round = self.round.as_mut().filter(|it| !it.has_raised && !waits)?;
         let signers = |to| self.decrees.iter().filter(move |(_, it)| it.to == to);
         let editions = self.decrees.values().map(|it| it.to);
         let to = editions.filter(|to| signers(*to).count() >= needed).max()?;

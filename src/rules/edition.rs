@@ -9,6 +9,13 @@ pub const NO_CEILING: u32 = u32::MAX;
 /// In an encoded limit of the state, this bit says that a ceiling follows.
 const HAS_CEILING: u32 = 1 << 31;
 
+/// The ceiling in a snapshot of so many bytes, of which `around_state` are not the state's. A sixteenth stays free for what nobody can
+/// undo: the growth by a new leader, or by a raise.
+#[must_use]
+pub const fn ceiling_in(snapshot: u32, around_state: u32) -> u32 {
+    snapshot.saturating_sub(snapshot / 16).saturating_sub(around_state)
+}
+
 /// A rules number, a version of the application, and a limit of the state. Each of these parts only rises.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Edition {

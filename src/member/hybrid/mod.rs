@@ -31,7 +31,6 @@ mod trust;
 mod upgrade;
 
 use super::buffers::Encoding;
-use super::ceiling;
 use super::encoded::{Command, Encoded};
 use super::entries::NewEntries;
 use super::frames::{Fragment, Fragments};
@@ -223,7 +222,6 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         if let Some((sequence, decree)) = self.errands.decree.take() {
             self.submit_decree(sequence, decree, cx);
         }
-        self.agreement.note_size(ceiling::unbounded_size(self.group.replica()));
         if !self.agreement.is_settled(self.group.replica().state().edition()) {
             apart(|| self.follow_agreement(cx).into_iter().for_each(|it| self.submit(it, cx)));
         }

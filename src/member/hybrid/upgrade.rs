@@ -13,6 +13,7 @@ use crate::group::{Decree, OPERATOR};
 use crate::id::{Digest, Members, Slot};
 use crate::limits::MOST;
 use crate::member::buffers::bytes_of;
+use crate::member::ceiling::has_room_for_raise;
 use crate::member::encoded::{Command, Encoded};
 use crate::member::keys::hash;
 use crate::member::mode::Context;
@@ -147,6 +148,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         settled.messages.iter().for_each(|it| self.send_upgrade(members, it, cx));
 
         let needed = quorum::liars(members.len()).saturating_add(1);
+        self.agreement.note_room(has_room_for_raise(self.group.replica()));
         let Raise { to, proofs } = self.agreement.take_raise(needed)?;
         let proof = proofs.first()?.1.clone();
         let agreed = Agreed { to: to.into(), proofs };

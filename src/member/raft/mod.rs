@@ -11,7 +11,6 @@ pub(super) mod tap;
 mod upgrade;
 
 use super::buffers::Encoding;
-use super::ceiling;
 use super::encoded::{Command, Encoded};
 use super::entries::NewEntries;
 use super::frames::{Fragment, Fragments};
@@ -458,7 +457,6 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
             if !self.lists_founders && self.replica.raft().leads() {
                 self.enter_founders(cx);
             }
-            self.agreement.note_size(ceiling::unbounded_size(&self.replica));
             if !self.agreement.is_settled(self.replica.state().edition()) {
                 self.follow_agreement(cx);
             }

@@ -83,10 +83,7 @@ impl<S: State> Raft<S> {
     ) -> Self {
         Self {
             gate,
-            agreement: own
-                .config
-                .agreement::<S, _>(book.slot)
-                .with_ceiling(own.config.ceiling(Self::MEMBER_IN_SNAPSHOT)),
+            agreement: own.config.agreement::<S, _>(book.slot, Self::MEMBER_IN_SNAPSHOT),
             compared: Compared::new(raft.term()),
             replica: log::replica(raft, state),
             book,

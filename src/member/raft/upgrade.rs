@@ -5,6 +5,7 @@ use super::messages::UPGRADE;
 use crate::codec::{Malformed, decode_all};
 use crate::id::{ClientId, Members, Slot};
 use crate::member::State;
+use crate::member::ceiling::has_room_for_raise;
 use crate::member::encoded::Command;
 use crate::member::mode::Context;
 use crate::quorum::majority;
@@ -45,6 +46,7 @@ impl<S: State> Raft<S> {
         for message in settled.messages.iter() {
             others.iter().for_each(|to| self.send(to, UPGRADE, encoding!(message), cx));
         }
+        self.agreement.note_room(has_room_for_raise(&self.replica));
         if self.replica.leads_and_is_current()
             && let Some(raise) = self.agreement.take_raise(1)
         {
