@@ -112,7 +112,7 @@ impl<K: Keys> Surroundings<K> {
     ) -> Option<Payload<'a, Decree<Command>>> {
         let mut is_signed = true;
         let mut new = List::<_, { by_backend(MOST.batch, 0) }>::new();
-        let sort = |it: &Checked<K>| {
+        let mut sort = |it: &Checked<K>| {
             if is_signed && !known(it) {
                 // A board has no room for the list.
                 is_signed = admits(it)
@@ -124,7 +124,7 @@ impl<K: Keys> Surroundings<K> {
             }
         };
         let decoded = (payload_digest::<K>(bytes) == digest)
-            .then(|| self.ring.decode_all(config, bytes, sort))??;
+            .then(|| self.ring.decode_all(config, bytes, &mut sort))??;
         let are_genuine = |some: &[Checked<K>]| {
             if Self::GATHERS {
                 self.check_together(config, some.iter());

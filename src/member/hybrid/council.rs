@@ -101,7 +101,7 @@ impl<K: Keys> Host<Constitution<K>, K::Proof, SignedDecree<K::Proof>> for Counci
     }
 
     fn decode(&self, payload: &[u8]) -> Option<Decoded<Decree<Command>>> {
-        self.own.ring.decode_all(&self.cx.own.config, payload, |_| {})
+        self.own.ring.decode_all(&self.cx.own.config, payload, &mut |_| {})
     }
 
     fn send(&mut self, to: Members, packet: Packet<'_, K::Proof, SignedDecree<K::Proof>>) {

@@ -131,7 +131,7 @@ impl<K: Keys> Keyring<K> {
         &self,
         config: &Config,
         mut bytes: &[u8],
-        mut each: impl FnMut(&Checked<K>),
+        each: &mut dyn FnMut(&Checked<K>),
     ) -> Option<Decoded<Decree<Command>>> {
         let is_sound = (1..=PAYLOAD).contains(&bytes.len());
         let all = core::iter::from_fn(|| {
@@ -140,7 +140,7 @@ impl<K: Keys> Keyring<K> {
         });
         let decoded = all
             .take(MOST.batch)
-            .map(|it| it.inspect(&mut each).map(|it| (it.name, it.request)))
+            .map(|it| it.inspect(&mut *each).map(|it| (it.name, it.request)))
             .collect::<Option<_>>();
         decoded.filter(|_| is_sound && bytes.is_empty())
     }
