@@ -3,6 +3,17 @@
 #[path = "../../../host/src/service/codec.rs"]
 pub mod codec;
 
+/// A node checks that serde decodes a user's types as they were encoded. The playground has only the simulator's own types.
+mod round_trip {
+    pub(super) fn encode(value: &impl serde::Serialize) -> Result<Vec<u8>, String> {
+        postcard::to_stdvec(value).map_err(|why| why.to_string())
+    }
+
+    pub(super) fn report(effect: &str, why: &str) {
+        panic!("{effect}, because {why}");
+    }
+}
+
 use quorate::StateMachine;
 
 pub trait Service: StateMachine {
