@@ -60,6 +60,12 @@ impl Setup {
         Self { seed, founders, frame, snapshot: MOST.snapshot, conditions, select_release: |_| {} }
     }
 
+    /// Whether the group is founded [for boards](crate::member::Config::for_boards). Without an allocator, every second seed is.
+    #[must_use]
+    pub const fn is_for_boards(&self) -> bool {
+        IS_INLINE && self.seed % 2 == 1
+    }
+
     /// Small limits, so that a short run reaches them.
     fn limits(&self, is_hybrid: bool, rng: &mut Rng) -> Limits {
         let mut limits = Limits {
@@ -120,7 +126,7 @@ impl<'a, M: Mode<Keys: SandboxKeys>> Schedule<'a, M> {
         if !Self::is_hybrid() && rng.below(3) == 0 {
             config = config.with_read_lease(Clock::MOST_DRIFT);
         }
-        config.is_for_boards = IS_INLINE;
+        config.is_for_boards = setup.is_for_boards();
         config.reports_applied = !IS_INLINE && rng.below(2) == 0;
         #[cfg(feature = "alloc")]
         if Rng::new(!setup.seed).below(2) == 0 {
