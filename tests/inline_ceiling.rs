@@ -762,3 +762,116 @@ fn forced_rules_free_a_snapshot_from_responses_also_above_the_ceiling() {
     on_a_large_stack(|| force_the_rules(SNAPSHOT - 700));
     on_a_large_stack(|| force_the_rules(SNAPSHOT - 600));
 }
+
+/// The next program has the second version. It does not ask for the higher limit again, because a limit never falls.
+#[test]
+fn a_raise_of_the_version_after_a_restart_keeps_the_lifted_ceiling() {
+    on_a_large_stack(|| {
+        let config = for_boards::<R>(BOARD.snapshot / 2);
+        let asking = config.clone().with_state_limit(BOARD.snapshot);
+        let group = &mut Sandbox::<R>::new(&asking, empty(), 1).unwrap();
+        group.run(Span::secs(2));
+        assert_eq!(ask(group, Command::Resize(SNAPSHOT / 2)), DONE);
+        assert_eq!(ask(group, Command::Resize(0)), DONE);
+        RELEASE.set(2);
+        group.config = config;
+        restart_all(group);
+        group.run(Span::secs(2));
+        assert!(group.members().all(|it| it.group_version() == 2));
+        assert!(group.members().all(|it| it.state_limit() == BOARD.snapshot));
+        assert_eq!(ask(group, Command::Resize(SNAPSHOT / 2)), DONE);
+    });
+}
+
+/// The state is about the largest with which the first raise comes. That raise also brings the second version.
+fn raise_the_version_first<M: Board>() {
+    let most = fill(&mut founded::<M>()) + SNAPSHOT / 16 + 30;
+    let raised = |padding| {
+        RELEASE.set(1);
+        let mut group = founded_with::<M>(Policy::Keep);
+        (0..BOARD.sessions).for_each(|_| _ = ask_anew(&mut group, Command::Read));
+        assert_eq!(ask(&mut group, Command::Resize(padding)), DONE);
+        RELEASE.set(2);
+        group.config = group.config.clone().with_upgrades(Policy::Raise);
+        restart_all(&mut group);
+        group.run(Span::secs(1));
+        let is_raised = group.members().all(|it| it.group_version() == 2);
+        is_raised.then_some(group)
+    };
+    assert_outlasts_restarts(&mut (0..most).rev().step_by(4).find_map(raised).unwrap());
+}
+
+#[test]
+fn the_first_raise_of_a_raft_group_waits_for_room_for_a_field_of_the_second_version() {
+    on_a_large_stack(raise_the_version_first::<R>);
+}
+
+#[test]
+fn the_first_raise_of_a_hybrid_group_waits_for_room_for_a_field_of_the_second_version() {
+    on_a_large_stack(raise_the_version_first::<H>);
+}
+
+/// A founder is down while the state grows until it just fits. It returns over a slow network, and hears decrees before it has that state.
+#[test]
+fn a_hybrid_board_that_lags_does_not_submit_a_raise_without_room() {
+    on_a_large_stack(|| {
+        let padding = fill(&mut founded::<H>()) + SNAPSHOT / 16 + 175;
+        let config = Sandbox::<H>::config(4).with_limits(Limits { members: 4, ..BOARD });
+        for seed in 0..4 {
+            let group = &mut Sandbox::<H>::new(&config, empty(), seed).unwrap();
+            group.run(Span::millis(100));
+            group.crash(3);
+            group.run(Span::secs(2));
+            assert_eq!(ask(group, Command::Resize(padding)), DONE);
+            for _ in 0..3 {
+                (0..3).for_each(|at| group.start(at).unwrap());
+                group.run(Span::secs(2));
+            }
+            let usual = std::mem::replace(&mut group.jitter, Span::millis(50));
+            group.start(3).unwrap();
+            group.run(Span::secs(5));
+            group.jitter = usual;
+            assert_outlasts_restarts(group);
+        }
+    });
+}
+
+/// A founder of five is lost, and the state has taken the room of two sessions that were never opened. The operator forces one follower.
+#[test]
+fn one_raft_board_forces_the_first_raise_also_without_room() {
+    on_a_large_stack(|| {
+        let config = Sandbox::<R>::config(5).with_limits(Limits { members: 5, ..BOARD });
+        let found = |policy| Sandbox::<R>::new(&config.clone().with_upgrades(policy), empty(), 1);
+        let raised = &mut found(Policy::Raise).unwrap();
+        raised.run(Span::secs(2));
+        for padding in [0, fill(raised) + SNAPSHOT / 16 + 50] {
+            let group = &mut found(Policy::Keep).unwrap();
+            assert_eq!(ask(group, Command::Resize(padding)), DONE);
+            group.crash(4);
+            group.config = config.clone();
+            (0..4).for_each(|at| group.start(at).unwrap());
+            group.run(Span::secs(2));
+            let leader = group.members().find_map(|it| it.leader()).unwrap();
+            let follower = (0..4).find(|at| group.node_at(*at) != leader).unwrap();
+            group.config = config.clone().with_upgrades(Policy::Force);
+            group.start(follower).unwrap();
+            group.run(Span::secs(10));
+            let is_raised = group.members().all(|it| it.rules_number() == RulesNumber::NEWEST);
+            assert!(is_raised, "with a padding of {padding}");
+        }
+    });
+}
+
+/// Two of four boards return after a power cut. The state is nearly empty.
+#[test]
+fn a_board_without_a_leader_names_the_silent_members_that_hold_the_raise_back() {
+    on_a_large_stack(|| {
+        let group = &mut founded_with::<R>(Policy::Keep);
+        group.config = group.config.clone().with_upgrades(Policy::Raise);
+        (2..4).for_each(|at| group.crash(at));
+        (0..2).for_each(|at| group.start(at).unwrap());
+        group.run(Span::secs(3));
+        let holders = Vec::from_iter(group.members().next().unwrap().upgrade_held_by());
+        assert_eq!(holders, [3, 4].map(NodeId::new));
+    });
+}
