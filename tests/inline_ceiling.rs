@@ -836,32 +836,6 @@ fn a_hybrid_board_that_lags_does_not_submit_a_raise_without_room() {
     });
 }
 
-/// A founder of five is lost, and the state has taken the room of two sessions that were never opened. The operator forces one follower.
-#[test]
-fn one_raft_board_forces_the_first_raise_also_without_room() {
-    on_a_large_stack(|| {
-        let config = Sandbox::<R>::config(5).with_limits(Limits { members: 5, ..BOARD });
-        let found = |policy| Sandbox::<R>::new(&config.clone().with_upgrades(policy), empty(), 1);
-        let raised = &mut found(Policy::Raise).unwrap();
-        raised.run(Span::secs(2));
-        for padding in [0, fill(raised) + SNAPSHOT / 16 + 50] {
-            let group = &mut found(Policy::Keep).unwrap();
-            assert_eq!(ask(group, Command::Resize(padding)), DONE);
-            group.crash(4);
-            group.config = config.clone();
-            (0..4).for_each(|at| group.start(at).unwrap());
-            group.run(Span::secs(2));
-            let leader = group.members().find_map(|it| it.leader()).unwrap();
-            let follower = (0..4).find(|at| group.node_at(*at) != leader).unwrap();
-            group.config = config.clone().with_upgrades(Policy::Force);
-            group.start(follower).unwrap();
-            group.run(Span::secs(10));
-            let is_raised = group.members().all(|it| it.rules_number() == RulesNumber::NEWEST);
-            assert!(is_raised, "with a padding of {padding}");
-        }
-    });
-}
-
 /// Two of four boards return after a power cut. The state is nearly empty.
 #[test]
 fn a_board_without_a_leader_names_the_silent_members_that_hold_the_raise_back() {

@@ -124,15 +124,17 @@ fn bytes(count: usize) -> u32 {
     count.try_into().unwrap_or(u32::MAX)
 }
 
-/// Whether a board's state is known to have room for the first raise, which adds an edition to it. A member that has just started does
+/// Whether a board's state is known to have room for the first raise, which adds an edition and perhaps the fields of a new version. A member that has just started does
 /// not know that, because it has not applied its log yet.
 #[inline]
-pub(super) fn has_room_for_raise(replica: &Replica<Encoded<impl State>>) -> bool {
+pub(super) fn has_room_for_raise<S: State>(replica: &Replica<Encoded<S>>) -> bool {
     if !IS_INLINE || replica.state().has_ceiling() {
         return true;
     }
     let is_current = replica.applied().entry.term == replica.raft().log().last().term;
-    is_current && replica.fits_without_responses(EDITION)
+    let raises_version = S::newest_version() > replica.state().edition().version;
+    let for_version = if raises_version { LONGEST_SNAPSHOT / 16 } else { 0 };
+    is_current && replica.fits_without_responses(EDITION.saturating_add(for_version))
 }
 
 /// Ends a step: tells the host if a command was undone. The replica reports a due command, because that one waits.

@@ -275,7 +275,12 @@ impl<S: State> Encoded<S> {
     #[cold]
     fn raise(&mut self, to: Numbers) -> Option<S::Command> {
         let before = self.edition;
-        self.edition = self.follow(to)?.join(before);
+        let mut after = self.follow(to)?.join(before);
+        // A ceiling never falls. The members may have decreed this one before they had applied the last raise.
+        if self.has_ceiling() {
+            after.ceiling = after.ceiling.max(before.ceiling);
+        }
+        self.edition = after;
         let Edition { rules, version, .. } = self.edition;
         if version > before.version {
             self.inner.set_group_version(version);

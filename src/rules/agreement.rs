@@ -154,18 +154,14 @@ impl Round {
         all().filter(|least| all().filter(|it| it >= least).count() >= needed).max()
     }
 
-    /// The lowest ceiling of the members, except those that the liars may have named. A group's ceiling never falls. A member that is
-    /// silent in both rounds may still need it, so only a higher limit of the state lifts it without that member's answer.
+    /// The lowest ceiling of the members, except those that the liars may have named. A member that is silent in both rounds
+    /// may still need the group's ceiling, so only a higher limit of the state lifts it without that member's answer.
     fn ceiling(&self, group: &Group, liars: usize, raises_limit: bool) -> Option<u32> {
         let latest = |it: Slot| self.answers.get(&it).or(self.before.get(&it)).map(|it| it.ceiling);
         let all = || group.members.iter().filter_map(latest);
         let lowest = all().filter(|most| all().filter(|it| it <= most).count() > liars).min()?;
         let may_lift = raises_limit || all().count() == group.members.len();
-        Some(match group.edition.ceiling {
-            NO_CEILING => lowest,
-            present if may_lift => present.max(lowest),
-            present => present,
-        })
+        Some(if may_lift { lowest } else { lowest.min(group.edition.ceiling) })
     }
 }
 
@@ -279,10 +275,14 @@ impl<P: Clone> Agreement<P> {
         self.policy = Policy::Force;
     }
 
-    /// Says whether the state has room for what a raise adds to it. Without room, this member submits only a forced raise.
+    /// Says whether the state has room for what a raise adds to it. Without room, this member decrees and submits only a forced raise.
     #[inline]
     pub const fn note_room(&mut self, has_room: bool) {
         self.lacks_room = !has_room;
+    }
+
+    fn waits_for_room(&self) -> bool {
+        self.lacks_room && self.policy != Policy::Force
     }
 
     /// The most to which this member agrees.
@@ -420,7 +420,8 @@ impl<P: Clone> Agreement<P> {
         group: &Group,
         sign: &dyn Fn(Edition) -> P,
     ) -> Option<Message<P>> {
-        let round = self.round.as_mut().filter(|it| !it.has_decreed)?;
+        let waits = self.waits_for_room();
+        let round = self.round.as_mut().filter(|it| !it.has_decreed && !waits)?;
         let (asked, needed) = match self.policy {
             Policy::Force => (group.voters, group.quorum),
             _ => (group.members, group.members.len()),
@@ -451,7 +452,7 @@ impl<P: Clone> Agreement<P> {
     /// The highest edition that `needed` members have decreed. Returns it once in a round, so the host submits the command again if it
     /// was lost. Call [`settle`](Self::settle) before.
     pub fn take_raise(&mut self, needed: usize) -> Option<Raise<P>> {
-        let waits = self.lacks_room && self.policy != Policy::Force;
+        let waits = self.waits_for_room();
         let round = self.round.as_mut().filter(|it| !it.has_raised && !waits)?;
         let signers = |to| self.decrees.iter().filter(move |(_, it)| it.to == to);
         let editions = self.decrees.values().map(|it| it.to);
@@ -481,7 +482,8 @@ impl<P: Clone> Agreement<P> {
     pub fn standing(&self, edition: Edition) -> Standing {
         let holders = |is_behind: bool, others: Members| match is_behind {
             false => Members::NONE,
-            true if self.policy == Policy::Keep || self.lacks_room => Members::only(self.me),
+            true if self.policy == Policy::Keep => Members::only(self.me),
+            true if others.is_empty() && self.waits_for_room() => Members::only(self.me),
             true => others,
         };
         let HeldBy { rules, version, state_limit } = self.held_by;

@@ -143,12 +143,12 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             round: cx.own.config.timeout,
         };
         let sign = |to| ring.keys.sign(ring.name_of_raise(to).bytes());
+        self.agreement.note_room(has_room_for_raise(self.group.replica()));
         let settled = self.agreement.settle(cx.now.mono, group, &sign);
         cx.report_rules(settled.risen);
         settled.messages.iter().for_each(|it| self.send_upgrade(members, it, cx));
 
         let needed = quorum::liars(members.len()).saturating_add(1);
-        self.agreement.note_room(has_room_for_raise(self.group.replica()));
         let Raise { to, proofs } = self.agreement.take_raise(needed)?;
         let proof = proofs.first()?.1.clone();
         let agreed = Agreed { to: to.into(), proofs };

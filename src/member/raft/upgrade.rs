@@ -41,12 +41,12 @@ impl<S: State> Raft<S> {
             quorum: majority::size(voters.len()),
             round: cx.own.config.timeout,
         };
+        self.agreement.note_room(has_room_for_raise(&self.replica));
         let settled = self.agreement.settle(cx.now.mono, group, &|_| ());
         cx.report_rules(settled.risen);
         for message in settled.messages.iter() {
             others.iter().for_each(|to| self.send(to, UPGRADE, encoding!(message), cx));
         }
-        self.agreement.note_room(has_room_for_raise(&self.replica));
         if self.replica.leads_and_is_current()
             && let Some(raise) = self.agreement.take_raise(1)
         {
