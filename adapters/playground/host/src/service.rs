@@ -9,9 +9,8 @@ mod round_trip {
         postcard::to_stdvec(value).map_err(|why| why.to_string())
     }
 
-    pub(super) fn report(effect: &str, why: &str) {
-        panic!("{effect}, because {why}");
-    }
+    /// A browser has no log. The caller still gets the error, as on a node.
+    pub(super) const fn report(_effect: &str, _why: &str) {}
 }
 
 use quorate::StateMachine;
