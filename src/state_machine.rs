@@ -197,6 +197,13 @@ pub trait StateMachine {
         usize::MAX
     }
 
+    /// Whether a leader may append the command that is due. `room` is that of a snapshot, and `None` while some entry is not applied.
+    #[doc(hidden)]
+    #[inline]
+    fn admits_due(&mut self, _: Position, _room: Option<usize>) -> bool {
+        true
+    }
+
     /// Whether a command that is due waits until the state is smaller.
     #[doc(hidden)]
     #[inline]

@@ -29,6 +29,17 @@ struct Store {
     greeting: u32,
     version: u32,
     counters: Document<u64, ()>,
+    is_blind: Blind,
+}
+
+/// A clone that is made during [`resize_untried`] ignores that command.
+#[derive(PartialEq, Eq, Debug)]
+struct Blind(bool);
+
+impl Clone for Blind {
+    fn clone(&self) -> Self {
+        Self(IS_UNTRIED.get())
+    }
 }
 
 /// The bytes that the state has for each counter beside the document.
@@ -65,6 +76,7 @@ quorate::impl_codec!(enum Command {
 thread_local! {
     /// The version of the program that the members start with.
     static RELEASE: Cell<u32> = const { Cell::new(1) };
+    static IS_UNTRIED: Cell<bool> = const { Cell::new(false) };
 }
 
 impl Store {
@@ -82,6 +94,7 @@ impl StateMachine for Store {
 
     fn apply(&mut self, at: Position, command: &Command) -> bool {
         match command {
+            Command::Resize(_) if self.is_blind.0 => {}
             Command::Resize(bytes) => self.padding = *bytes,
             Command::Plan(bytes) => self.task = *bytes,
             Command::Work if self.task > 0 => self.padding += std::mem::take(&mut self.task),
@@ -173,7 +186,15 @@ fn on_a_large_stack(test: fn()) {
 
 fn empty() -> Store {
     let counters = Document::with_rules(RulesNumber::NEWEST);
-    Store { padding: 0, task: 0, held_until: Stamp::ZERO, greeting: 0, version: 1, counters }
+    Store {
+        padding: 0,
+        task: 0,
+        held_until: Stamp::ZERO,
+        greeting: 0,
+        version: 1,
+        counters,
+        is_blind: Blind(false),
+    }
 }
 
 /// Four boards in four slots, which have agreed on their ceiling.
@@ -195,6 +216,15 @@ fn ask<M: Board>(group: &mut Sandbox<M>, command: Command) -> Outcome<bool> {
 fn ask_anew<M: Board>(group: &mut Sandbox<M>, command: Command) -> Outcome<bool> {
     group.users[0] = group.new_user(0).unwrap();
     ask(group, command)
+}
+
+/// Resizes the state as a leader of version 0.1.2 does, which tries no command.
+#[track_caller]
+fn resize_untried<M: Board>(group: &mut Sandbox<M>, padding: u32) {
+    IS_UNTRIED.set(true);
+    let outcome = ask(group, Command::Resize(padding));
+    IS_UNTRIED.set(false);
+    assert_eq!(outcome, DONE);
 }
 
 fn restart_all<M: Board>(group: &mut Sandbox<M>) {
@@ -276,7 +306,7 @@ fn the_first_raise_waits_for_a_state_that_is_above_the_ceiling() {
     on_a_large_stack(|| {
         let padding = fill(&mut founded::<R>()) + SNAPSHOT / 16 + 50;
         let group = &mut founded_with::<R>(Policy::Keep);
-        assert_eq!(ask(group, Command::Resize(padding)), DONE);
+        resize_untried(group, padding);
         group.config = group.config.clone().with_upgrades(Policy::Raise);
         restart_all(group);
         group.run(Span::secs(2));
@@ -460,7 +490,7 @@ fn the_first_raise_does_not_overfill_a_state_that_just_fits() {
     on_a_large_stack(|| {
         let padding = fill(&mut founded::<R>()) + SNAPSHOT / 16 + 175;
         let group = &mut founded_with::<R>(Policy::Keep);
-        assert_eq!(ask(group, Command::Resize(padding)), DONE);
+        resize_untried(group, padding);
         (0..BOARD.entries).for_each(|_| restart_all(group));
         assert_ne!(entries_in_restart(group), 0, "the group still compacts its log");
         group.config = group.config.clone().with_upgrades(Policy::Raise);
@@ -589,7 +619,7 @@ fn sleep_while_the_raise_waits<M: Board>() {
     group.crash(3);
     (0..3).for_each(|at| group.start(at).unwrap());
     group.run(Span::secs(2));
-    assert_eq!(ask(group, Command::Resize(padding)), DONE);
+    resize_untried(group, padding);
     group.run(Span::secs(1));
     let deadline = group.members().filter_map(|it| it.deadline()).min().unwrap();
     let overdue = group.now.mono.since(deadline);
@@ -694,7 +724,7 @@ fn a_first_state_of_a_hybrid_group_leaves_room_for_the_next_leader() {
 fn restart_with_a_state_that_just_fits(policy: Policy) {
     let padding = fill(&mut founded::<H>()) + SNAPSHOT / 16 + 175;
     let group = &mut founded_with::<H>(Policy::Keep);
-    assert_eq!(ask(group, Command::Resize(padding)), DONE);
+    resize_untried(group, padding);
     group.config = group.config.clone().with_upgrades(policy);
     assert_outlasts_restarts(group);
 }
@@ -790,7 +820,7 @@ fn raise_the_version_first<M: Board>() {
         RELEASE.set(1);
         let mut group = founded_with::<M>(Policy::Keep);
         (0..BOARD.sessions).for_each(|_| _ = ask_anew(&mut group, Command::Read));
-        assert_eq!(ask(&mut group, Command::Resize(padding)), DONE);
+        resize_untried(&mut group, padding);
         RELEASE.set(2);
         group.config = group.config.clone().with_upgrades(Policy::Raise);
         restart_all(&mut group);
@@ -822,7 +852,7 @@ fn a_hybrid_board_that_lags_does_not_submit_a_raise_without_room() {
             group.run(Span::millis(100));
             group.crash(3);
             group.run(Span::secs(2));
-            assert_eq!(ask(group, Command::Resize(padding)), DONE);
+            resize_untried(group, padding);
             for _ in 0..3 {
                 (0..3).for_each(|at| group.start(at).unwrap());
                 group.run(Span::secs(2));
@@ -848,4 +878,48 @@ fn a_board_without_a_leader_names_the_silent_members_that_hold_the_raise_back() 
         let holders = Vec::from_iter(group.members().next().unwrap().upgrade_held_by());
         assert_eq!(holders, [3, 4].map(NodeId::new));
     });
+}
+
+/// The group has the default settings. A founder is lost before the first raise, so the group never gets a ceiling.
+fn without_a_ceiling<M: Board>() -> Sandbox<M> {
+    let config = Sandbox::<M>::config(4).with_limits(Limits { members: 4, ..BOARD });
+    let mut group = Sandbox::<M>::new(&config, empty(), 1).unwrap();
+    group.run(Span::millis(100));
+    group.crash(3);
+    group.run(Span::secs(2));
+    assert!(group.members().all(|it| it.rules_number() < RulesNumber::NEWEST));
+    group
+}
+
+fn refuse_without_a_ceiling<M: Board>(large: &Request<Command>) {
+    let group = &mut without_a_ceiling::<M>();
+    assert_eq!(group.ask(0, large), Ok(TOO_LARGE));
+    assert_eq!(ask(group, Command::Resize(SNAPSHOT / 2)), DONE);
+    assert_eq!(group.ask(0, large), Ok(TOO_LARGE));
+    assert_outlasts_restarts(group);
+}
+
+#[test]
+fn boards_without_a_ceiling_refuse_a_command_that_would_overfill_a_snapshot() {
+    const LARGE: Command = Command::Resize(SNAPSHOT + 1);
+    on_a_large_stack(|| refuse_without_a_ceiling::<R>(&Request::Normal(LARGE)));
+    on_a_large_stack(|| refuse_without_a_ceiling::<H>(&Request::Normal(LARGE)));
+    on_a_large_stack(|| refuse_without_a_ceiling::<H>(&Request::Critical(LARGE)));
+}
+
+fn postpone_a_task_without_a_ceiling<M: Board>() {
+    let group = &mut without_a_ceiling::<M>();
+    assert_eq!(ask(group, Command::Resize(SNAPSHOT / 2)), DONE);
+    assert_eq!(ask(group, Command::Plan(SNAPSHOT / 2)), DONE);
+    group.run(Span::secs(1));
+    assert!(group.members().all(|it| it.state().task > 0));
+    assert_eq!(ask(group, Command::Resize(0)), DONE);
+    group.run(Span::secs(1));
+    assert!(group.members().all(|it| it.state().padding == SNAPSHOT / 2));
+}
+
+#[test]
+fn without_a_ceiling_a_due_command_waits_until_a_snapshot_has_room_for_it() {
+    on_a_large_stack(postpone_a_task_without_a_ceiling::<R>);
+    on_a_large_stack(postpone_a_task_without_a_ceiling::<H>);
 }

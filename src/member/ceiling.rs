@@ -70,14 +70,17 @@ impl<R: Codec> Codec for Effect<R> {
 /// What a member remembers of the entries that it has undone. No snapshot contains it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Undone {
-    /// Whether the last entry was a due command, and was undone. A leader would otherwise append it again and again.
+    /// Whether the last entry was a due command, and was undone, or the trial of one has failed since. A leader would otherwise append it again and again.
     pub(super) due_waits: bool,
+    /// Whether that trial has changed the state for good.
+    pub(super) has_spoiled_state: bool,
     /// Whether the host is still to be told of another entry.
     is_unreported: bool,
 }
 
 impl Undone {
-    pub(super) const NOTHING: Self = Self { due_waits: false, is_unreported: false };
+    pub(super) const NOTHING: Self =
+        Self { due_waits: false, has_spoiled_state: false, is_unreported: false };
 }
 
 impl Config {

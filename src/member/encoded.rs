@@ -159,6 +159,8 @@ impl<S: State> Encoded<S> {
     pub(super) fn why_unusable(&self) -> Option<Stop> {
         if self.is_outdated {
             Some(Stop::OlderProgram)
+        } else if self.undone.has_spoiled_state {
+            Some(Stop::SharedState)
         } else {
             self.inner.has_failed().then_some(Stop::StateFailed)
         }
@@ -260,7 +262,7 @@ impl<S: State> Encoded<S> {
         command
     }
 
-    fn due_command(&self) -> Option<(Stamp, S::Command)> {
+    pub(super) fn due_command(&self) -> Option<(Stamp, S::Command)> {
         self.inner.due().filter(|it| self.allows(&it.1))
     }
 
@@ -366,6 +368,10 @@ impl<S: State> StateMachine for Encoded<S> {
             return usize::MAX;
         }
         (self.edition.ceiling as usize).saturating_sub(size_of_state(self))
+    }
+
+    fn admits_due(&mut self, at: Position, room: Option<usize>) -> bool {
+        !self.tries_all() || room.is_some_and(|room| self.try_due(at, room))
     }
 
     fn waits_for_room(&self) -> bool {

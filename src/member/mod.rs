@@ -121,6 +121,7 @@ mod step;
 mod sum;
 mod tickets;
 mod transfer;
+mod trial;
 mod waiting;
 mod wall_clock;
 

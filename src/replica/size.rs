@@ -9,7 +9,7 @@
 //! 4. No command can remove the responses in sessions, so those have [an allowance](super::responses) of their own.
 //! 5. Sessions open and nodes join while the state is too large. So a board also keeps the room for those that may still come.
 //!
-//! One command can still pass the whole reserve. A group of `Member`s with boards undoes such a command, once it has a ceiling. Any other state
+//! One command can still pass the whole reserve. A group of `Member`s with boards refuses or undoes such a command. Any other state
 //! then [overflows](Replica::overflows), and the rest of the log is kept for commands that shrink it. If the log fills up first, a program with
 //! room for longer snapshots lets the group go on.
 //!
@@ -19,12 +19,13 @@
 //! - *A reserve of a few times the configured limit.* Many clients at once pass it, and each election then uses up some of the log.
 
 use super::{Output, Replica};
+use crate::codec::Count;
 use crate::event::Event;
-use crate::id::Index;
+use crate::id::{ClientId, EntryId, Index};
 use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
 use crate::machine::Outbox;
-use crate::state_machine::StateMachine;
-use crate::time::Instant;
+use crate::state_machine::{Position, StateMachine};
+use crate::time::{Instant, Now};
 use core::hash::{Hash, Hasher};
 use core::num::NonZeroU32;
 
@@ -143,9 +144,46 @@ impl<S: StateMachine> Replica<S> {
         limits.snapshot.saturating_sub(sessions).saturating_sub(members)
     }
 
+    /// By how many bytes commands may still make a snapshot longer.
+    pub(crate) const fn room_in_snapshot(&self) -> usize {
+        self.size.room as usize
+    }
+
     /// Whether a snapshot has room for so many bytes more.
-    pub(crate) fn has_room_for(&self, bytes: usize) -> bool {
-        bytes <= self.size.room as usize
+    pub(crate) const fn has_room_for(&self, bytes: usize) -> bool {
+        bytes <= self.room_in_snapshot()
+    }
+
+    /// The bytes of a client's last response, which its next one replaces.
+    pub(crate) fn bytes_of_response(&self, client: ClientId) -> usize {
+        self.sessions.get(client).and_then(|it| it.response.as_ref()).map_or(0, Count::of)
+    }
+
+    /// Whether a due command may enter the log now. One for which the state has no room counts as [too large](Self::is_too_large).
+    #[inline(always)]
+    pub(super) fn has_room_for_due(&mut self, now: Now) -> bool {
+        if !IS_INLINE {
+            return true;
+        }
+        let last = self.raft.log().last().index;
+        let entry = EntryId::new(self.raft.term(), last.next());
+        let at = Position { entry, stamp: self.timestamps.next(&self.clock, now) };
+        let room = if self.overflows() { usize::MAX } else { self.room_in_snapshot() };
+        if self.state.admits_due(at, (self.applied.entry.index == last).then_some(room)) {
+            return true;
+        }
+        if self.state.waits_for_room() {
+            self.size.forget();
+        } else {
+            self.last_own_entry = last;
+            self.due_retry_at = Instant::ORIGIN;
+        }
+        false
+    }
+
+    /// Whether a due command has waited for the log to be applied, and goes next. Clients would otherwise keep it waiting.
+    pub(crate) fn is_due_next(&self, now: Instant) -> bool {
+        self.due_retry_at == Instant::ORIGIN && self.due_at.is_some_and(|at| at <= now)
     }
 
     /// The bytes of a snapshot that are above the limit in any case.

@@ -196,6 +196,8 @@ pub struct Agreement<P> {
     held_for: u32,
     /// In how many rounds a higher version was expected.
     expected_for: u32,
+    /// How many rounds have ended since a member was heard for the first time.
+    rounds: u32,
     /// The members that have sent anything.
     heard: Members,
 }
@@ -217,6 +219,7 @@ impl<P: Clone> Agreement<P> {
             held_by: HeldBy::default(),
             held_for: 0,
             expected_for: 0,
+            rounds: 0,
             heard: Members::NONE,
         }
     }
@@ -319,6 +322,7 @@ impl<P: Clone> Agreement<P> {
             // The members of a new group may start one by one.
             self.heard = self.heard.with(from);
             self.held_for = 0;
+            self.rounds = 0;
         }
         let own = self.knows();
         match (message, &mut self.round) {
@@ -403,6 +407,7 @@ impl<P: Clone> Agreement<P> {
             version: others(&|it| it.version > group.edition.version),
             state_limit: others(&|it| it.state_limit > group.edition.state_limit),
         };
+        self.rounds = self.rounds.saturating_add(1);
         // Without a quorum no command waits for the raise.
         let counts = answers.len() >= group.quorum && self.held_for < PATIENCE;
         self.expected_for = self.expected_for.saturating_add(counts.into());
@@ -475,6 +480,13 @@ impl<P: Clone> Agreement<P> {
     #[must_use]
     pub fn expects_soon(&self, version: u32) -> bool {
         self.expects_more_than(version) && self.expected_for < LONGEST_WAIT
+    }
+
+    /// Whether the rules number is about to rise, as far as this member knows, and has not been so for too long.
+    #[must_use]
+    pub fn expects_rules(&self) -> bool {
+        let most = if self.held_by.rules.is_empty() { LONGEST_WAIT } else { PATIENCE };
+        self.knows().rules > self.edition.rules && self.rounds < most
     }
 
     /// What to show to operators while the state has this edition.

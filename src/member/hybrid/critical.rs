@@ -16,7 +16,7 @@ use crate::id::{ClientId, Digest, EntryId, Index, Slot};
 use crate::limits::{IS_INLINE, MOST, by_backend};
 use crate::member::buffers::Encoding;
 use crate::member::encoded::Command;
-use crate::member::growth::Room;
+use crate::member::growth::{Room, checks_room};
 use crate::member::mode::{Context, Drive};
 use crate::member::paths::{SHARED, tree_of, write_path};
 use crate::member::requests::{
@@ -224,8 +224,9 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             .or((room == Room::Lacking).then_some(Unfit::Grows))
             .or((attendance == Attendance::Lacking).then_some(Unfit::WouldStop));
         match objection {
-            // In both cases the client repeats its request.
+            // In these cases the client repeats its request.
             Some(Unfit::TooNew) if self.expects_version() => return,
+            None if room == Room::ForGrowth && self.agreement.expects_rules() => return,
             None if room == Room::Unknown || attendance == Attendance::Unknown => return,
             Some(why) => {
                 let verdict = Verdict::<()>::Unfit(why);
@@ -254,7 +255,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         let replica = self.group.replica();
         let client = it.request.client;
         let Work::Command(decree) = &it.request.work else { return Room::Enough };
-        if !replica.is_too_large() || self.council.has_request(&it.signed) {
+        if !checks_room(replica) || self.council.has_request(&it.signed) {
             return Room::Enough;
         }
         match decree.critical_commands() {

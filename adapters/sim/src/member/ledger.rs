@@ -173,8 +173,6 @@ pub(super) struct Ledger {
     has_failed: bool,
     /// The most bytes that a command may ask for. A liar changes commands at random.
     most_padding: u32,
-    /// The most bytes that one command adds to the padding.
-    pub(super) longest_step: u32,
     /// All lists that any clone has had, by their digests. A snapshot has only the head, so it does not grow.
     lists: Rc<RefCell<BTreeMap<u64, Listed>>>,
 }
@@ -189,7 +187,6 @@ impl Ledger {
             leases: Custody::with_rules(custody::Config::default(), limits, RulesNumber::NEWEST),
             has_failed: false,
             most_padding,
-            longest_step: u32::MAX,
             lists: Rc::default(),
         }
     }
@@ -262,8 +259,7 @@ impl StateMachine for Ledger {
             }
             Command::Expire => self.change_lease(client, at, lease::Command::Expire),
             Command::Resize(bytes) => {
-                let most = self.most_padding.min(self.padding.0.saturating_add(self.longest_step));
-                self.padding = Padding(bytes.min(most));
+                self.padding = Padding(bytes.min(self.most_padding));
                 true
             }
             Command::Recite(bytes) => return Response::Long(Padding(bytes.min(self.most_padding))),

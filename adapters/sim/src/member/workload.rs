@@ -9,8 +9,6 @@ use quorate::rng::Rng;
 /// The bytes of a frame that a command cannot use, and the most that a command has beside its padding or its text.
 const AROUND_COMMAND: usize = 320;
 const AROUND_PADDING: usize = 13;
-/// The most bytes of a session with a short response.
-const AROUND_RESPONSE: usize = 48;
 /// About the bytes of a counter in a document.
 const COUNTER: usize = 80;
 
@@ -73,10 +71,6 @@ impl Workload {
         state.padding = Padding(self.padding);
         if has_limits {
             state.document.set_limit(self.setup.snapshot / 4);
-        }
-        if SNAPSHOT_RESERVE == 1 && !self.setup.is_for_boards() {
-            // Until its first raise, such a group survives only commands that add no more than the reserve, with their responses.
-            state.longest_step = (self.setup.snapshot / 8 - AROUND_RESPONSE) as u32;
         }
         state
     }

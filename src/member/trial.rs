@@ -1,0 +1,82 @@
+//! Applies a command to a clone of the state, to learn what it does to the size of a snapshot.
+//!
+//! A group of boards has no [ceiling](super::ceiling) before its first raise. It cannot undo a command then, because a program with rules 7
+//! would not. So until then a board tries *every* command, and keeps it out of the log unless it [fits](Trial::fits):
+//!
+//! 1. A leader tries a normal command, a merge or a due command when it has applied its whole log, and appends nothing else beside it. So
+//!    the trial sees the state that the command will meet. With several at once, each could fit while all together do not.
+//! 2. No member knows which state a critical command will meet, because the council orders it before it chooses the epoch's log. So a member
+//!    holds back one that grows the state while the first raise is expected. If some member holds that raise back, the trial uses the present state.
+
+use super::State;
+use super::encoded::Encoded;
+use super::growth::{checksum_of, size_of_state};
+use crate::bounded::List;
+use crate::codec::Count;
+use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
+use crate::state_machine::Position;
+use core::cmp::Ordering;
+
+/// What a command has done to a clone.
+#[derive(Clone, Copy)]
+pub(super) struct Trial {
+    /// The bytes of the state before and after the command.
+    pub(super) before: usize,
+    after: usize,
+    /// The bytes of the response in a session.
+    response: usize,
+    /// Whether the clone shares the memory of the state, and the member could not undo the change.
+    pub(super) has_spoiled_state: bool,
+}
+
+impl Trial {
+    pub(super) fn change(self) -> Ordering {
+        self.after.cmp(&self.before)
+    }
+
+    /// Whether a snapshot with so much room holds the result, if the response replaces one of so many bytes. A command that adds anything
+    /// leaves the sixteenth that is free above a ceiling, unless it shrinks the state. So such a command still has room for its response.
+    pub(super) fn fits(self, room: usize, replaced: usize) -> bool {
+        let freed = self.before.saturating_add(replaced);
+        let added = self.after.saturating_add(self.response).saturating_sub(freed);
+        let kept = if self.after < self.before { 0 } else { LONGEST_SNAPSHOT / 16 };
+        added <= room.saturating_sub(kept)
+    }
+}
+
+impl<S: State> Encoded<S> {
+    /// Whether this member tries every command before the log gets it.
+    #[inline(always)]
+    pub(super) const fn tries_all(&self) -> bool {
+        IS_INLINE && !self.has_ceiling()
+    }
+
+    /// Whether a snapshot with so much room holds the result of the command that is due. Otherwise that waits for the next command.
+    #[inline(never)]
+    pub(super) fn try_due(&mut self, at: Position, room: usize) -> bool {
+        let Some((_, command)) = &self.due_command() else { return false };
+        let trial = self.try_out(&|it| it.apply(at, command));
+        self.undone.has_spoiled_state |= trial.has_spoiled_state;
+        // No session keeps its response.
+        self.undone.due_waits = trial.has_spoiled_state || !trial.fits(room, trial.response);
+        !self.undone.due_waits
+    }
+
+    #[inline(never)]
+    pub(super) fn try_out(&self, apply: &dyn Fn(&mut S) -> S::Response) -> Trial {
+        let state = &self.inner;
+        let before = size_of_state(state);
+        let checksum = checksum_of(state);
+        let mut saved = List::<u8, LONGEST_SNAPSHOT>::new();
+        let is_saved = state.snapshot(&mut saved).is_ok();
+        let mut clone = state.clone();
+        // One more byte says that the command has taken effect.
+        let response = Count::of(&apply(&mut clone)).saturating_add(1);
+        let after = size_of_state(&clone);
+        // If the state has changed, the clone shares its memory. Restoring the clone then restores the state too.
+        if is_saved && checksum_of(state) != checksum && clone.restore(&saved).is_ok() {
+            clone.set_group_version(self.edition().version);
+        }
+        Trial { before, after, response, has_spoiled_state: checksum_of(state) != checksum }
+    }
+}
