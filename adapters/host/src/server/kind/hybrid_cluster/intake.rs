@@ -141,6 +141,11 @@ impl Intake {
         now < self.crowded_until || self.is_behind
     }
 
+    /// For how long the first group in the line has waited.
+    pub(super) fn longest_wait(&self, now: Instant) -> Span {
+        self.line.front().map_or(Span::ZERO, |it| now.since(it.1))
+    }
+
     /// Whether a group waits for the next turn.
     pub(super) fn has_line(&self) -> bool {
         !self.line.is_empty()

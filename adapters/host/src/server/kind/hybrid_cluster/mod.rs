@@ -9,6 +9,7 @@ mod drafts;
 mod gate;
 mod groups;
 mod intake;
+mod line_delay;
 mod liveness;
 mod member;
 mod observing;
@@ -286,6 +287,7 @@ impl HybridClusterNode {
     /// Measures the round trips to the other nodes.
     fn probe(&mut self, now: Instant) {
         let silent = self.liveness.silent;
+        self.out.round_trips.line.note(now, self.groups.intake.longest_wait(now));
         if let Some(number) = self.out.round_trips.turn(now, self.groups.may_overload(), silent) {
             self.out.send(
                 self.nodes.minus(silent),

@@ -9,6 +9,7 @@
 //! So the followers of a single distant or slow node keep their usual timeouts. The answer to a probe therefore says which round trip the
 //! timers of its sender follow at least. A leader that pauses to save messages goes by these answers.
 
+use super::line_delay::LineDelay;
 use crate::sorted::SortedMap;
 use quorate::id::{GroupId, Members, Slot};
 use quorate::quorum;
@@ -27,6 +28,8 @@ const DECAY: u64 = 16;
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(super) struct Timing {
     pub(super) election_timeout: Span,
+    /// The same while the node of the leader is heard. That leader may be waiting for its [line](LineDelay).
+    pub(super) beside_leader: Span,
     /// How many times the configured one [`ROUND_TRIPS`] take, rounded down.
     pub(super) stretch: u64,
     /// How long the next heartbeat may wait for the answers to the last one.
@@ -61,6 +64,7 @@ pub(super) struct RoundTrips {
     timeout: Span,
     peers: SortedMap<Slot, Peer>,
     silent: Members,
+    pub(super) line: LineDelay,
     /// Whether any round trip is long enough to matter. Probes then go on, so that a lost one counts only briefly.
     is_slow: bool,
     probed_at: Instant,
@@ -71,8 +75,8 @@ pub(super) struct RoundTrips {
 
 impl RoundTrips {
     pub(super) fn new(timeout: Span) -> Self {
-        let (peers, silent, is_slow, probed_at, look_at) = Default::default();
-        Self { timeout, peers, silent, is_slow, probed_at, look_at, timed: None }
+        let (peers, silent, line, is_slow, probed_at, look_at) = Default::default();
+        Self { timeout, peers, silent, line, is_slow, probed_at, look_at, timed: None }
     }
 
     /// Takes the answer to the probe with this number.
@@ -89,7 +93,8 @@ impl RoundTrips {
         let heard = self.peers.iter().filter(|it| !self.silent.contains(*it.0));
         let mut all = Vec::from_iter(heard.map(|it| it.1.usual()));
         all.sort_unstable();
-        all.get(1).map_or(0, |it| it.as_micros()).to_le_bytes()
+        let least = all.get(1).copied().unwrap_or_default();
+        least.max(self.line.told()).as_micros().to_le_bytes()
     }
 
     /// Begins a turn. Returns the number of a probe, if all nodes but the `silent` ones should get one.
@@ -111,7 +116,8 @@ impl RoundTrips {
             // After so long the node may not hear this one, or may run an earlier release.
             it.longest = if missing > most { it.peak } else { it.peak.max(missing) };
         }
-        self.is_slow = self.peers.values().any(|it| it.longest.times(ROUND_TRIPS) > self.timeout);
+        let longest = self.peers.values().map(|it| it.longest).fold(self.line.kept(), Span::max);
+        self.is_slow = longest.times(ROUND_TRIPS) > self.timeout;
         self.silent = silent;
         self.timed = None;
         self.look_at = if looks { now.after(self.timeout.divided(3)) } else { self.look_at };
@@ -124,6 +130,7 @@ impl RoundTrips {
         if !self.is_slow {
             return Timing {
                 election_timeout: self.timeout,
+                beside_leader: self.timeout,
                 stretch: 1,
                 longest_round: Span::ZERO,
                 longest_pause: Span::ZERO,
@@ -143,9 +150,11 @@ impl RoundTrips {
         // The followers may not have noticed a single long round trip, and then still expect their heartbeats.
         let usual = self.usual(others);
         let told = |node| self.peers.get(&node).map_or(Span::ZERO, |it| it.told);
-        let shortest = others.minus(self.silent).iter().map(told).fold(usual, Span::min);
+        let own = usual.max(self.line.told());
+        let shortest = others.minus(self.silent).iter().map(told).fold(own, Span::min);
         Timing {
             election_timeout,
+            beside_leader: self.timeout_for(longest.max(self.line.kept())),
             stretch: stretch.clamp(1, MOST_STRETCH),
             longest_round: usual.times(2).min(election_timeout.divided(2)),
             longest_pause: self.timeout_for(shortest).divided(2),

@@ -29,8 +29,11 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
             && !self.is_swept
             && self.held.is_empty()
             && silent == self.silent;
+        let hears_leader = self.raft().leader().is_some_and(|it| !silent.contains(it));
+        let timeout =
+            if hears_leader { may.timing.beside_leader } else { may.timing.election_timeout };
         let core = self.served.member.node.driver.core_mut().inner_mut();
-        core.set_election_timeout(now.mono, may.timing.election_timeout);
+        core.set_election_timeout(now.mono, timeout);
         let last = self.raft().log().last().index;
         let commit = self.raft().commit();
         if !is_steady {
