@@ -164,7 +164,8 @@ impl Context<'_> {
 
     /// How many requests the log may get before this member has seen what the former ones do. The others wait in their order, so that a
     /// busy host cannot take all room as soon as it is free.
-    #[inline]
+    #[cfg_attr(feature = "alloc", inline)]
+    #[cfg_attr(not(feature = "alloc"), inline(never))]
     pub(super) fn room_in_reserve<S: State>(&self, replica: &Replica<Encoded<S>>) -> usize {
         if !replica.raft().leads() {
             usize::MAX
