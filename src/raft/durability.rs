@@ -279,7 +279,7 @@ impl Raft {
     }
 
     /// Outputs the next write. Returns whether it is durable already.
-    #[cfg_attr(feature = "alloc", inline(always))]
+    #[cfg_attr(all(feature = "alloc", not(target_family = "wasm")), inline(always))]
     pub(super) fn output_write<X: Outbox<Output> + ?Sized>(
         &mut self,
         write: Write,

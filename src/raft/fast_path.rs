@@ -16,7 +16,7 @@ use crate::time::{Instant, Now};
 
 impl Raft {
     /// Takes a step into an outbox that was checked.
-    #[cfg_attr(feature = "alloc", inline(always))]
+    #[cfg_attr(all(feature = "alloc", not(target_family = "wasm")), inline(always))]
     pub(crate) fn take_step<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
@@ -31,7 +31,7 @@ impl Raft {
     }
 
     /// Takes a step on the fast path, if that is possible.
-    #[cfg_attr(feature = "alloc", inline(always))]
+    #[cfg_attr(all(feature = "alloc", not(target_family = "wasm")), inline(always))]
     pub(crate) fn try_fast_path<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
@@ -73,7 +73,7 @@ impl Raft {
     }
 
     /// Takes a message on the fast path, if that is possible. Such a step removes no entries and changes no snapshot.
-    #[cfg_attr(feature = "alloc", inline(always))]
+    #[cfg_attr(all(feature = "alloc", not(target_family = "wasm")), inline(always))]
     pub(crate) fn fast_path_message<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Instant,
@@ -200,7 +200,7 @@ impl Raft {
         self.output_write(Write::Append { term, first, last }, out);
     }
 
-    #[cfg_attr(feature = "alloc", inline(always))]
+    #[cfg_attr(all(feature = "alloc", not(target_family = "wasm")), inline(always))]
     fn settle_leader<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         self.advance_commit();
         self.send_entries(out);
@@ -208,7 +208,7 @@ impl Raft {
         self.report_commit(out);
     }
 
-    #[cfg_attr(feature = "alloc", inline(always))]
+    #[cfg_attr(all(feature = "alloc", not(target_family = "wasm")), inline(always))]
     fn settle_follower<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         self.send_ack(out);
         self.settle_follower_reads(out);

@@ -274,7 +274,7 @@ impl Raft {
 
     /// Acknowledges what matches the leader's log and is on disk. This waits for the ballot too: a member
     /// that forgot its term could let an older leader replace entries that it had acknowledged.
-    #[cfg_attr(feature = "alloc", inline(always))]
+    #[cfg_attr(all(feature = "alloc", not(target_family = "wasm")), inline(always))]
     pub(super) fn send_ack<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         let (term, durable, on_disk) = (self.term, self.disk.durable(), self.disk.has_ballot());
         let Role::Follower(following) = &mut self.role else { return };

@@ -118,7 +118,7 @@ impl Raft {
     }
 
     /// Begins the round that reads wait for, and raises the commit index if it may rise.
-    #[cfg_attr(feature = "alloc", inline(always))]
+    #[cfg_attr(all(feature = "alloc", not(target_family = "wasm")), inline(always))]
     pub(super) fn advance_commit(&mut self) {
         let configuration = &self.log.configured().configuration;
         let quorums = Quorums { configuration, liars: self.liars };
@@ -162,7 +162,7 @@ impl Raft {
     /// Sends every follower the entries, rounds and commits that it lacks. Each receives at most two messages
     /// in one step. So an acknowledgement makes room for two messages, and the stream to a follower that lags
     /// doubles until the window is full.
-    #[cfg_attr(feature = "alloc", inline(always))]
+    #[cfg_attr(all(feature = "alloc", not(target_family = "wasm")), inline(always))]
     pub(super) fn send_entries<X: Outbox<Output> + ?Sized>(&mut self, out: &mut X) {
         let lacking = self.lacking(self.log_receivers(), out);
         if !lacking.is_empty() {

@@ -86,7 +86,7 @@ impl Raft {
     }
 
     /// Refuses a request of the host that is not allowed now, before anything changes.
-    #[cfg_attr(feature = "alloc", inline(always))]
+    #[cfg_attr(all(feature = "alloc", not(target_family = "wasm")), inline(always))]
     pub(crate) fn check(&self, input: &Input) -> Result<(), Refused> {
         let not_leader = || Err(Refused::NotLeader { leader: self.leader() });
         if self.stopped.is_some() {

@@ -58,7 +58,7 @@ impl Raft {
 
     /// Restarts the election timer. A random jitter makes it unlikely that two members campaign at the same
     /// time.
-    #[cfg_attr(feature = "alloc", inline(always))]
+    #[cfg_attr(all(feature = "alloc", not(target_family = "wasm")), inline(always))]
     pub(super) fn reset_election_timer(&mut self) {
         let timeout = self.config.election_timeout;
         let wait = if self.leads() {

@@ -53,7 +53,7 @@ impl<S: StateMachine, X: Outbox<Output> + ?Sized> Outbox<raft::Output> for RaftO
         usize::MAX
     }
 
-    #[cfg_attr(feature = "alloc", inline(always))]
+    #[cfg_attr(all(feature = "alloc", not(target_family = "wasm")), inline(always))]
     fn push(&mut self, output: raft::Output) {
         match output {
             raft::Output::Persist { receipt, write } => {

@@ -49,7 +49,7 @@ impl<S: StateMachine> Machine for Replica<S> {
 impl<S: StateMachine> Replica<S> {
     /// Takes a step of a replica that has not stopped, into an outbox that was checked. The commonest inputs have functions of
     /// their own. Where the host's input is known, the compiler removes this choice and the copy of the input.
-    #[cfg_attr(feature = "alloc", inline(always))]
+    #[cfg_attr(all(feature = "alloc", not(target_family = "wasm")), inline(always))]
     pub(crate) fn take_step<X: Outbox<Output> + ?Sized>(
         &mut self,
         now: Now,
@@ -188,7 +188,7 @@ impl<S: StateMachine> Replica<S> {
     }
 
     /// Ends a step.
-    #[cfg_attr(feature = "alloc", inline(always))]
+    #[cfg_attr(all(feature = "alloc", not(target_family = "wasm")), inline(always))]
     pub(super) fn finish<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
         let now = self.monotonic(now);
         self.now = now.mono;
@@ -197,7 +197,7 @@ impl<S: StateMachine> Replica<S> {
 
     /// Acts on Raft's latest outputs, and outputs every difference between the state and what the host was
     /// last told.
-    #[cfg_attr(feature = "alloc", inline(always))]
+    #[cfg_attr(all(feature = "alloc", not(target_family = "wasm")), inline(always))]
     fn settle<X: Outbox<Output> + ?Sized>(&mut self, now: Now, out: &mut X) {
         let before = self.applied.entry.index;
         self.apply(out);

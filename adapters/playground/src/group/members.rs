@@ -153,7 +153,9 @@ impl Group {
             Event::Campaigning { term } => self.tell(News::Campaigns, slot, term.number(), 0),
             Event::Elected { barrier } => {
                 self.tell(News::Elected, slot, barrier.term.number(), 0);
-                let first = *self.leaders.entry(barrier.term).or_insert(slot);
+                let known = self.leaders.iter().find(|it| it.0 == barrier.term);
+                let first = known.map_or(slot, |it| it.1);
+                self.leaders.push((barrier.term, slot));
                 if first != slot {
                     self.broken = Some(Broken::Leaders(first, slot, barrier.term));
                 }

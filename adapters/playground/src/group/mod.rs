@@ -18,7 +18,7 @@ use quorate::replica::{Entry, Input, Packet, Replica, Request};
 use quorate::rng::Rng;
 use quorate::time::{Instant, Now, Span, Wall};
 use quorate::{Machine, Refused};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 /// The number of members. The lanes of the clients follow those of the members.
 pub const MEMBERS: usize = 5;
@@ -133,7 +133,8 @@ pub struct Group {
     /// The time, the kind, the lane, and two more numbers.
     pub news: Vec<(u64, News, usize, u64, u64)>,
     pub broken: Option<Broken>,
-    leaders: BTreeMap<Term, usize>,
+    /// The leader of each term. A map would make the page a kilobyte larger.
+    leaders: Vec<(Term, usize)>,
     rng: Rng,
     sent: u64,
 }
@@ -163,7 +164,7 @@ impl Group {
             flights: Vec::new(),
             news: Vec::new(),
             broken: None,
-            leaders: BTreeMap::new(),
+            leaders: Vec::new(),
             rng,
             sent: 0,
         };
