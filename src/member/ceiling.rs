@@ -67,20 +67,28 @@ impl<R: Codec> Codec for Effect<R> {
     }
 }
 
-/// What a member remembers of the entries that it has undone. No snapshot contains it.
+/// What a member remembers of the entries that it has undone or tried. No snapshot contains it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Undone {
     /// Whether the last entry was a due command, and was undone, or the trial of one has failed since. A leader would otherwise append it again and again.
     pub(super) due_waits: bool,
     /// Whether that trial has changed the state for good.
     pub(super) has_spoiled_state: bool,
+    /// Whether the last command was a due one, and whether requests wait for the log.
+    pub(super) was_due: bool,
+    pub(super) has_requests: bool,
     /// Whether the host is still to be told of another entry.
     is_unreported: bool,
 }
 
 impl Undone {
-    pub(super) const NOTHING: Self =
-        Self { due_waits: false, has_spoiled_state: false, is_unreported: false };
+    pub(super) const NOTHING: Self = Self {
+        due_waits: false,
+        has_spoiled_state: false,
+        was_due: false,
+        has_requests: false,
+        is_unreported: false,
+    };
 }
 
 impl Config {
@@ -143,6 +151,9 @@ pub(super) fn has_room_for_raise<S: State>(replica: &Replica<Encoded<S>>) -> boo
 /// Ends a step: tells the host if a command was undone. The replica reports a due command, because that one waits.
 #[inline]
 pub(super) fn report(state: &mut Encoded<impl State>, cx: &mut Context<'_>) {
+    if IS_INLINE {
+        state.undone.has_requests = cx.waiting.held_count() > 0;
+    }
     if core::mem::take(&mut state.undone.is_unreported) {
         cx.event(Event::StateTooLarge { limit: state.edition().ceiling });
     }
@@ -170,6 +181,7 @@ impl<S: State> Encoded<S> {
         let is_bounded = self.has_ceiling() && !matches!(entry, Command::Raise(_));
         let before = if is_bounded { size_of_state(self) } else { usize::MAX };
         self.undone.due_waits = false;
+        self.undone.was_due = matches!(entry, Command::Due);
         let Some(command) = self.complete(at, entry) else {
             if self.has_outgrown(before) {
                 // The merge of this piece is lost, and its leader repeats it after a pause.
@@ -185,7 +197,7 @@ impl<S: State> Encoded<S> {
         if self.has_outgrown(before) && !self.inner.has_failed() && checksum_of(&former) == checksum
         {
             self.inner = former;
-            self.undone.due_waits = matches!(entry, Command::Due);
+            self.undone.due_waits = self.undone.was_due;
             self.undone.is_unreported |= !self.undone.due_waits;
             return Effect::Undone;
         }

@@ -15,6 +15,7 @@ use super::requests::{Ask, Caller, Reply, Unfit};
 use super::trial::Trial;
 use super::{Mode, State, Stop};
 use crate::codec::{Count, Sink};
+use crate::event::Event;
 use crate::id::{ClientId, EntryId, Term};
 use crate::limits::{COMMAND, IS_INLINE};
 use crate::replica::{Outcome, Replica};
@@ -48,8 +49,8 @@ impl Trials {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Room {
     Enough,
-    /// Enough, although the command grows the state.
-    ForGrowth,
+    /// Enough, unless the group's state is larger than the one that this member has.
+    IfCurrent,
     /// The client must ask again.
     Unknown,
     Lacking,
@@ -88,14 +89,13 @@ impl Context<'_> {
             return if replica.is_full() { Room::Lacking } else { Room::Enough };
         };
         let tries_all = replica.state().tries_all();
-        let said = S::shrinks_state(command);
-        let said = said.map(|shrinks| if shrinks { Ordering::Less } else { Ordering::Greater });
-        let change = match said {
-            Some(change) if !tries_all => change,
+        let change = match S::shrinks_state(command) {
+            Some(true) => Ordering::Less,
+            Some(false) => Ordering::Greater,
             None if !tries_all && self.now.mono < self.waiting.trials.next_at => {
                 return Room::Unknown;
             }
-            _ => {
+            None => {
                 let trial = self.try_out(replica, (client, term), command);
                 let overfills = tries_all
                     && !replica.overflows()
@@ -103,13 +103,16 @@ impl Context<'_> {
                 if overfills || trial.has_spoiled_state {
                     return Room::Lacking;
                 }
-                said.unwrap_or(trial.change())
+                if trial.is_large() && !replica.is_too_large() {
+                    return Room::IfCurrent;
+                }
+                trial.change()
             }
         };
         match change {
             Ordering::Less => Room::Enough,
             Ordering::Equal if !replica.is_full() => Room::Enough,
-            Ordering::Greater if !replica.is_too_large() => Room::ForGrowth,
+            _ if !replica.is_too_large() => Room::Enough,
             _ => Room::Lacking,
         }
     }
@@ -123,9 +126,17 @@ impl Context<'_> {
         whole: &[u8],
     ) -> bool {
         let Some(command) = &Encoded::<S>::decode(whole) else { return false };
+        if S::shrinks_state(command).is_some() {
+            return true;
+        }
         let trial = self.try_out(replica, (client, replica.raft().term()), command);
         let room = replica.room_in_snapshot().saturating_add(replica.state().pieces.len());
-        whole.len() <= room && trial.fits(room, replica.bytes_of_response(client))
+        let has_room = whole.len() <= room && trial.fits(room, replica.bytes_of_response(client));
+        if !has_room {
+            let limit = replica.state_limit().try_into().unwrap_or(u32::MAX);
+            self.event(Event::StateTooLarge { limit });
+        }
+        has_room
     }
 
     /// Tries a client's command as the next entry.
@@ -157,7 +168,7 @@ impl Context<'_> {
         let term = replica.raft().term();
         let term = if term.is_certified() { term.next().unwrap_or(term) } else { term };
         match self.room_for(replica, (client, term), bytes) {
-            Room::ForGrowth => Room::Enough,
+            Room::IfCurrent => Room::Enough,
             room => room,
         }
     }
@@ -212,7 +223,7 @@ impl Context<'_> {
         let (client, sequence) = match ask {
             // The sessions of clients that are refused would fill the log.
             Ask::Open(_, client) if replica.is_full() => (client, 0),
-            Ask::Command(_, client, sequence) if checks_room(replica) => (client, sequence),
+            Ask::Command(_, client, sequence) if replica.is_too_large() => (client, sequence),
             _ => return false,
         };
         if let Outcome::Done(response) = replica.outcome(client, sequence) {
@@ -220,7 +231,7 @@ impl Context<'_> {
             return true;
         }
         match self.room_for_normal(replica, client, bytes) {
-            Room::Enough | Room::ForGrowth => return false,
+            Room::Enough | Room::IfCurrent => return false,
             Room::Unknown => self.reply(from, Reply::Busy),
             // The client sends its command with the next attempt.
             Room::Lacking if sequence == 0 && bytes.is_empty() => {

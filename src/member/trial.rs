@@ -1,12 +1,16 @@
 //! Applies a command to a clone of the state, to learn what it does to the size of a snapshot.
 //!
 //! A group of boards has no [ceiling](super::ceiling) before its first raise. It cannot undo a command then, because a program with rules 7
-//! would not. So until then a board tries *every* command, and keeps it out of the log unless it [fits](Trial::fits):
+//! would not. So commands wait while that raise is expected. If some member holds it back, a board tries *every* command, and keeps it out of
+//! the log unless it [fits](Trial::fits):
 //!
 //! 1. A leader tries a normal command, a merge or a due command when it has applied its whole log, and appends nothing else beside it. So
 //!    the trial sees the state that the command will meet. With several at once, each could fit while all together do not.
-//! 2. No member knows which state a critical command will meet, because the council orders it before it chooses the epoch's log. So a member
-//!    holds back one that grows the state while the first raise is expected. If some member holds that raise back, the trial uses the present state.
+//! 2. Clients and due commands take turns, or either could keep the other out.
+//! 3. No member knows which state a critical command will meet, because the council orders it before it chooses the epoch's log. A member
+//!    tries it on its own state, and takes a large one only while it has applied its whole log.
+//!
+//! A command for which the state machine answers [`shrinks_state`](crate::StateMachine::shrinks_state) is not tried.
 
 use super::State;
 use super::encoded::Encoded;
@@ -16,6 +20,10 @@ use crate::codec::Count;
 use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
 use crate::state_machine::Position;
 use core::cmp::Ordering;
+
+/// A command that grows the state leaves so many bytes of a snapshot free, as a ceiling does. They are for the responses of other commands,
+/// and half of them only for those that shrink the state.
+const KEPT: usize = LONGEST_SNAPSHOT / 16;
 
 /// What a command has done to a clone.
 #[derive(Clone, Copy)]
@@ -34,12 +42,20 @@ impl Trial {
         self.after.cmp(&self.before)
     }
 
-    /// Whether a snapshot with so much room holds the result, if the response replaces one of so many bytes. A command that adds anything
-    /// leaves the sixteenth that is free above a ceiling, unless it shrinks the state. So such a command still has room for its response.
+    /// Whether the command adds more than other commands leave free.
+    pub(super) const fn is_large(self) -> bool {
+        self.after.saturating_sub(self.before) > KEPT / 2
+    }
+
+    /// Whether a snapshot with so much room holds the result, if the response replaces one of so many bytes.
     pub(super) fn fits(self, room: usize, replaced: usize) -> bool {
         let freed = self.before.saturating_add(replaced);
         let added = self.after.saturating_add(self.response).saturating_sub(freed);
-        let kept = if self.after < self.before { 0 } else { LONGEST_SNAPSHOT / 16 };
+        let kept = match self.change() {
+            Ordering::Less => 0,
+            Ordering::Equal => KEPT / 2,
+            Ordering::Greater => KEPT,
+        };
         added <= room.saturating_sub(kept)
     }
 }
@@ -51,10 +67,16 @@ impl<S: State> Encoded<S> {
         IS_INLINE && !self.has_ceiling()
     }
 
-    /// Whether a snapshot with so much room holds the result of the command that is due. Otherwise that waits for the next command.
+    /// Whether it is the turn of the command that is due, and a snapshot with so much room holds its result. Without room it waits for the next command.
     #[inline(never)]
     pub(super) fn try_due(&mut self, at: Position, room: usize) -> bool {
         let Some((_, command)) = &self.due_command() else { return false };
+        if self.undone.was_due && self.undone.has_requests {
+            return false;
+        }
+        if S::shrinks_state(command).is_some() {
+            return true;
+        }
         let trial = self.try_out(&|it| it.apply(at, command));
         self.undone.has_spoiled_state |= trial.has_spoiled_state;
         // No session keeps its response.

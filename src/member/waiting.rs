@@ -12,7 +12,7 @@ use super::growth::{Room, Trials};
 use super::mode::Context;
 use super::proposals::Heard;
 use super::reads::Reads;
-use super::requests::{Caller, Reply};
+use super::requests::{Caller, Reply, Unfit};
 use super::transfer::Transfer;
 use super::wall_clock::WallClockWatch;
 use super::{Mode, State};
@@ -204,7 +204,8 @@ impl Context<'_> {
         }
     }
 
-    /// Removes the first commands while they would grow the state. Their senders learn the reason when they repeat them.
+    /// Removes the first commands while the state has no room for them. Their senders learn the reason when they repeat them, unless
+    /// the verdict is the [exact](super::trial) one.
     #[cold]
     fn refuse_growth<S: State>(&mut self, replica: &Replica<Encoded<S>>) {
         loop {
@@ -215,12 +216,34 @@ impl Context<'_> {
             else {
                 return;
             };
-            let is_repeated = sequence <= replica.last_sequence(client);
-            if is_repeated || self.room_for_normal(replica, client, &bytes) == Room::Enough {
+            if sequence <= replica.last_sequence(client) {
                 return;
             }
-            self.send_back(1);
+            match self.room_for_normal(replica, client, &bytes) {
+                Room::Enough | Room::IfCurrent => return,
+                Room::Lacking if replica.state().tries_all() && !replica.overflows() => {
+                    if !self.reject_first() {
+                        return;
+                    }
+                }
+                Room::Lacking | Room::Unknown => self.send_back(1),
+            }
         }
+    }
+
+    /// Refuses the first command for good. Returns whether it has left the queue: a proposal stays without its command, to use its number.
+    fn reject_first(&mut self) -> bool {
+        let Some(&(to, ..)) = self.waiting.callers.first() else { return false };
+        if to == Caller::PROPOSER {
+            if let Some(Request::Command { command, .. }) = self.waiting.held.first_mut() {
+                *command = Command::NOTHING;
+            }
+            return false;
+        }
+        self.answer(to, encoding!(Reply::Rejected, Unfit::Grows));
+        self.waiting.held.drop_front(1);
+        self.waiting.forget_first(1);
+        true
     }
 
     fn send_back(&mut self, count: usize) {
@@ -246,7 +269,8 @@ impl Context<'_> {
 
     fn submit_held(&mut self, mode: &mut impl Mode) -> bool {
         self.refuse_overdue();
-        let mut most = self.room_in_reserve(mode.replica());
+        let awaits_ceiling = mode.replica().state().tries_all() && mode.expects_rules();
+        let mut most = if awaits_ceiling { 0 } else { self.room_in_reserve(mode.replica()) };
         if most > 0 && self.must_check_again(mode.replica()) {
             self.refuse_growth(mode.replica());
         }

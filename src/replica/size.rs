@@ -174,7 +174,7 @@ impl<S: StateMachine> Replica<S> {
         }
         if self.state.waits_for_room() {
             self.size.forget();
-        } else {
+        } else if self.applied.entry.index < last {
             self.last_own_entry = last;
             self.due_retry_at = Instant::ORIGIN;
         }

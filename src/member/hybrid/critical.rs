@@ -224,9 +224,8 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             .or((room == Room::Lacking).then_some(Unfit::Grows))
             .or((attendance == Attendance::Lacking).then_some(Unfit::WouldStop));
         match objection {
-            // In these cases the client repeats its request.
+            // In both cases the client repeats its request.
             Some(Unfit::TooNew) if self.expects_version() => return,
-            None if room == Room::ForGrowth && self.agreement.expects_rules() => return,
             None if room == Room::Unknown || attendance == Attendance::Unknown => return,
             Some(why) => {
                 let verdict = Verdict::<()>::Unfit(why);
@@ -263,7 +262,17 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 Room::Lacking
             }
             [Command::Whole(bytes)] if client != OPERATOR => {
-                cx.room_for(replica, (client, self.group.opening().term()), bytes)
+                let tries_all = replica.state().tries_all();
+                if tries_all && self.agreement.expects_rules() {
+                    return Room::Unknown;
+                }
+                let is_current = replica.applied().entry.index == replica.raft().log().last().index
+                    && !self.group.is_between_epochs();
+                match cx.room_for(replica, (client, self.group.opening().term()), bytes) {
+                    Room::IfCurrent if !is_current => Room::Unknown,
+                    Room::Lacking if !is_current && !replica.is_too_large() => Room::Unknown,
+                    room => room,
+                }
             }
             _ => Room::Enough,
         }

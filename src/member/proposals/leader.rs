@@ -5,7 +5,7 @@ use crate::codec::{Codec, Malformed};
 use crate::id::{Index, Slot};
 use crate::member::Mode;
 use crate::member::encoded::{Command, SharedCommand};
-use crate::member::growth::{Room, checks_room};
+use crate::member::growth::Room;
 use crate::member::mode::Context;
 use crate::member::requests::{Caller, Unfit};
 use crate::replica::{Body, Input, Request, client_behind};
@@ -109,10 +109,10 @@ pub(super) fn take(
     cx: &mut Context<'_>,
 ) -> bool {
     let replica = mode.replica();
-    if checks_room(replica) {
+    if replica.is_too_large() {
         let bytes = command.as_deref().unwrap_or_default();
         match cx.room_for_normal(replica, offer.session, bytes) {
-            Room::Enough | Room::ForGrowth => {}
+            Room::Enough | Room::IfCurrent => {}
             Room::Lacking if !replica.overflows() => command = None,
             Room::Lacking | Room::Unknown => return false,
         }

@@ -540,4 +540,8 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
     fn expects_version(&self) -> bool {
         self.agreement.expects_soon(self.replica().state().edition().version)
     }
+
+    fn expects_rules(&self) -> bool {
+        self.agreement.expects_rules()
+    }
 }
