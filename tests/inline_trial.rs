@@ -608,7 +608,7 @@ struct Meter {
 }
 
 thread_local! {
-    /// How often a command was applied to any meter.
+    /// How often a command was applied to any meter or ledger.
     static PULSES: Cell<u32> = const { Cell::new(0) };
 }
 
@@ -665,6 +665,253 @@ fn a_state_that_answers_for_every_command_gets_each_once() {
             assert_eq!(group.ask(0, &Request::Normal(1)), Ok(Outcome::Done(1)));
             group.run(Span::secs(1));
             assert_eq!(PULSES.get(), 4, "with {policy:?}");
+        }
+    });
+}
+
+/// Remembers the numbers of its commands in their order. A command adds so many bytes, and zero clears them.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+struct Ledger {
+    padding: u32,
+    /// Whether a command is due until the first one is applied.
+    has_task: bool,
+    numbers: Vec<u8>,
+}
+
+impl StateMachine for Ledger {
+    type Command = (u8, u32);
+    type Response = u8;
+
+    fn apply(&mut self, _: Position, &(number, bytes): &(u8, u32)) -> u8 {
+        PULSES.set(PULSES.get() + 1);
+        self.padding = if bytes == 0 { 0 } else { self.padding + bytes };
+        self.has_task = false;
+        self.numbers.push(number);
+        number
+    }
+
+    fn due(&self) -> Option<(Stamp, (u8, u32))> {
+        self.has_task.then_some((Stamp::ZERO, (0, 1)))
+    }
+
+    fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
+        (self.padding, self.has_task).encode(sink)?;
+        sink.put(&vec![7; self.padding as usize])?;
+        sink.put(&self.numbers)
+    }
+
+    fn restore(&mut self, mut bytes: &[u8]) -> Result<(), Malformed> {
+        (self.padding, self.has_task) = Codec::decode(&mut bytes)?;
+        self.numbers = bytes.get(self.padding as usize..).ok_or(Malformed)?.to_vec();
+        Ok(())
+    }
+}
+
+trait Books: Mode<State = Ledger, Keys: SandboxKeys> {}
+impl<M: Mode<State = Ledger, Keys: SandboxKeys>> Books for M {}
+
+/// Clients and members add and clear while frames are lost, doubled and late, and members crash.
+fn audit<M: Books>() {
+    let mut refusals = 0;
+    for seed in 0..25 {
+        let mut group =
+            Sandbox::<M>::new(&config::<M>(Policy::Keep), Ledger::default(), seed).unwrap();
+        group.run(Span::secs(2));
+        group.notes = Some(Vec::new());
+        (group.faults.lost, group.faults.doubled, group.faults.late) = (50, 200, 30);
+        let (mut asked, mut ended) = ([0; CLIENTS], Vec::new());
+        let mut proposed = [const { Vec::new() }; 3];
+        for number in 0..150 {
+            let command = (number, if group.rng.below(3) == 0 { 0 } else { HALF });
+            let at = group.rng.below(3) as usize;
+            match group.rng.below(20) {
+                0 => group.start(3).unwrap(),
+                1 => group.hosts[at].sides = 2,
+                2..5 => group.hosts.iter_mut().for_each(|it| it.sides = 1),
+                5..11 => proposed[at].extend(group.propose(at, &command).map(|it| (it, number))),
+                _ if group.users[at].client.deadline().is_none() => {
+                    ended.extend(group.users[at].outcome.take().map(|it| (asked[at], it)));
+                    asked[at] = number;
+                    group.step_user(at, Input::Ask(&Request::Normal(command))).unwrap();
+                }
+                _ => {}
+            }
+            let pause = [1, 5, 50, 200][group.rng.below(4) as usize];
+            group.run(Span::millis(pause));
+        }
+        group.faults = Default::default();
+        group.hosts.iter_mut().for_each(|it| it.sides = 1);
+        group.run(Span::secs(20));
+        let applied = group.members().next().unwrap().state().numbers.clone();
+        let notes = group.notes.take().unwrap();
+        for (at, proposed) in proposed.iter().enumerate() {
+            let outcomes = Vec::from_iter(notes.iter().filter_map(|it| match it {
+                (host, Note::Concluded(id, outcome, _)) if *host == at => Some((*id, outcome)),
+                _ => None,
+            }));
+            assert!(
+                outcomes.iter().map(|it| it.0).eq(proposed.iter().map(|it| it.0)),
+                "seed {seed}"
+            );
+            ended.extend(proposed.iter().zip(outcomes).map(|(it, end)| (it.1, end.1.clone())));
+            let own = applied.iter().filter(|number| proposed.iter().any(|it| it.1 == **number));
+            assert!(own.is_sorted(), "seed {seed}");
+        }
+        for (number, outcome) in ended {
+            let times = applied.iter().filter(|it| **it == number).count();
+            let expected = match outcome {
+                Outcome::Done(_) => 1..=1,
+                Outcome::Refused(_) => 0..=0,
+                _ => 0..=1,
+            };
+            refusals += usize::from(outcome == Outcome::Refused(Refusal::StateTooLarge));
+            assert!(expected.contains(&times), "seed {seed}: {number} ended with {outcome:?}");
+        }
+    }
+    assert!(refusals > 100, "{refusals}");
+}
+
+#[test]
+fn a_refused_command_never_takes_effect_on_a_bad_network() {
+    on_a_large_stack(audit::<Raft<Ledger>>);
+    on_a_large_stack(audit::<Hybrid<Ledger, TestKeys>>);
+}
+
+/// The first state has a task.
+#[test]
+fn each_member_of_a_new_group_applies_a_due_command_once() {
+    on_a_large_stack(|| {
+        let state = Ledger { has_task: true, ..Ledger::default() };
+        let mut group =
+            Sandbox::<Raft<Ledger>>::new(&config::<R>(Policy::Raise), state, 1).unwrap();
+        group.run(Span::secs(3));
+        assert!(group.members().all(|it| it.state().numbers == [0]));
+        assert_eq!(PULSES.get(), 4);
+    });
+}
+
+/// In how many of 20 new groups a command is applied before the first raise. The last founder starts so many milliseconds late, each link
+/// takes so many, and so many of a thousand frames are lost.
+fn early_commands<M: Books>(late: u64, latency: u64, lost: u64) -> usize {
+    let is_early = |seed: &u64| {
+        let mut group =
+            Sandbox::<M>::new(&config::<M>(Policy::Raise), Ledger::default(), *seed).unwrap();
+        group.hosts.iter_mut().for_each(|it| it.link.latency = Span::millis(latency));
+        group.faults.lost = lost;
+        PULSES.set(0);
+        group.step_user(0, Input::Ask(&Request::Normal((1, 1)))).unwrap();
+        if late > 0 {
+            group.crash(3);
+            group.run(Span::millis(late));
+            group.start(3).unwrap();
+        }
+        group.run_until(Span::secs(5), |_| PULSES.get() > 0)
+            && group.members().all(|it| it.rules_number() < RulesNumber::NEWEST)
+    };
+    (0..20).filter(is_early).count()
+}
+
+fn wait_for_the_raise<M: Books>() {
+    let cases = [(300, 0, 0), (0, 45, 0), (0, 0, 50), (0, 0, 100)];
+    assert_eq!(cases.map(|(late, latency, lost)| early_commands::<M>(late, latency, lost)), [0; 4]);
+}
+
+#[test]
+fn commands_wait_for_the_first_raise_of_a_raft_group_on_a_poor_network() {
+    on_a_large_stack(wait_for_the_raise::<Raft<Ledger>>);
+}
+
+#[test]
+fn commands_wait_for_the_first_raise_of_a_hybrid_group_on_a_poor_network() {
+    on_a_large_stack(wait_for_the_raise::<Hybrid<Ledger, TestKeys>>);
+}
+
+/// Two clients ask while the members found the group. The last founder starts a few seconds after the others.
+#[test]
+fn a_late_founder_does_not_let_critical_commands_overfill_a_new_group() {
+    on_a_large_stack(|| {
+        let mut overfilled = Vec::new();
+        for seed in 0..10 {
+            let group = &mut Sandbox::<H>::new(&config::<H>(Policy::Raise), empty(), seed).unwrap();
+            group.crash(3);
+            for user in 0..2 {
+                group.step_user(user, Input::Ask(&Request::Critical(Command::Add(HALF)))).unwrap();
+            }
+            group.run(Span::secs(1 + seed % 5));
+            group.start(3).unwrap();
+            group.run(Span::secs(10));
+            let is_raised = group.members().all(|it| it.rules_number() == RulesNumber::NEWEST);
+            overfilled.extend((padding(group) > HALF).then_some((seed, is_raised)));
+        }
+        assert_eq!(overfilled, []);
+    });
+}
+
+/// A founder is lost, so the first raise never comes. The others restart, and a client asks at once.
+fn ask_too_much_after_a_restart<M: Board>(policy: Policy) {
+    let mut others = Vec::new();
+    for seed in 0..10 {
+        let group = &mut founded::<M>(seed);
+        group.config = config::<M>(policy);
+        restart_all(group);
+        group.crash(3);
+        group.run(Span::secs(5));
+        assert_eq!(ask(group, Command::Add(HALF)), DONE);
+        // The client's ticket expires.
+        group.run(Span::secs(3));
+        (0..3).for_each(|at| group.start(at).unwrap());
+        let outcome = ask(group, Command::Add(HALF));
+        others.extend((outcome != TOO_LARGE).then_some((seed, outcome)));
+    }
+    assert_eq!(others, [], "with {policy:?}");
+}
+
+#[test]
+fn a_raft_group_refuses_a_large_command_that_has_waited_for_a_raise_in_vain() {
+    on_a_large_stack(|| ask_too_much_after_a_restart::<R>(Policy::Keep));
+    on_a_large_stack(|| ask_too_much_after_a_restart::<R>(Policy::Raise));
+}
+
+#[test]
+fn a_hybrid_group_refuses_a_large_command_that_has_waited_for_a_raise_in_vain() {
+    on_a_large_stack(|| ask_too_much_after_a_restart::<H>(Policy::Keep));
+    on_a_large_stack(|| ask_too_much_after_a_restart::<H>(Policy::Raise));
+}
+
+/// The outcome of a critical command while the members keep their queues of proposals full.
+fn ask_critical_under_load(policy: Policy, seed: u64, command: Command) -> Outcome<Text> {
+    let group = &mut founded_with::<H>(policy, seed);
+    group.hosts.iter_mut().for_each(|it| it.link.latency = Span::millis(2));
+    let begins = group.now.mono.after(Span::millis(300));
+    let mut request = Some(Request::Critical(command));
+    loop {
+        (0..4).for_each(|at| _ = group.propose(at, &Command::Recite(0)));
+        group.advance(group.now.mono.after(Span::millis(1)));
+        if let Some(request) = request.take_if(|_| group.now.mono >= begins) {
+            group.step_user(0, Input::Ask(&request)).unwrap();
+        }
+        if let Some(outcome) = group.users[0].outcome.take() {
+            return outcome;
+        }
+    }
+}
+
+#[test]
+fn busy_members_do_not_keep_out_a_critical_command_that_fits_many_times() {
+    on_a_large_stack(|| {
+        for policy in [Policy::Raise, Policy::Keep] {
+            let ask = |seed| ask_critical_under_load(policy, seed, Command::Add(SNAPSHOT / 16));
+            assert_eq!([0, 1, 2, 3].map(ask), [DONE; 4], "with {policy:?}");
+        }
+    });
+}
+
+#[test]
+fn busy_members_refuse_a_critical_command_that_fits_no_snapshot() {
+    on_a_large_stack(|| {
+        for policy in [Policy::Raise, Policy::Keep] {
+            let outcome = ask_critical_under_load(policy, 1, Command::Add(SNAPSHOT));
+            assert_eq!(outcome, TOO_LARGE, "with {policy:?}");
         }
     });
 }
