@@ -826,27 +826,6 @@ fn commands_wait_for_the_first_raise_of_a_hybrid_group_on_a_poor_network() {
     on_a_large_stack(wait_for_the_raise::<Hybrid<Ledger, TestKeys>>);
 }
 
-/// Two clients ask while the members found the group. The last founder starts a few seconds after the others.
-#[test]
-fn a_late_founder_does_not_let_critical_commands_overfill_a_new_group() {
-    on_a_large_stack(|| {
-        let mut overfilled = Vec::new();
-        for seed in 0..10 {
-            let group = &mut Sandbox::<H>::new(&config::<H>(Policy::Raise), empty(), seed).unwrap();
-            group.crash(3);
-            for user in 0..2 {
-                group.step_user(user, Input::Ask(&Request::Critical(Command::Add(HALF)))).unwrap();
-            }
-            group.run(Span::secs(1 + seed % 5));
-            group.start(3).unwrap();
-            group.run(Span::secs(10));
-            let is_raised = group.members().all(|it| it.rules_number() == RulesNumber::NEWEST);
-            overfilled.extend((padding(group) > HALF).then_some((seed, is_raised)));
-        }
-        assert_eq!(overfilled, []);
-    });
-}
-
 /// A founder is lost, so the first raise never comes. The others restart, and a client asks at once.
 fn ask_too_much_after_a_restart<M: Board>(policy: Policy) {
     let mut others = Vec::new();

@@ -15,7 +15,7 @@
 use super::encoded::{Command, Encoded};
 use super::growth::{checksum_of, size_of_state};
 use super::mode::Context;
-use super::{Config, State};
+use super::{Config, Mode, State};
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::event::Event;
 use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
@@ -77,6 +77,8 @@ pub(super) struct Undone {
     /// Whether the last command was a due one, and whether requests wait for the log.
     pub(super) was_due: bool,
     pub(super) has_requests: bool,
+    /// Whether the first raise is expected.
+    pub(super) awaits_raise: bool,
     /// Whether the host is still to be told of another entry.
     is_unreported: bool,
 }
@@ -87,6 +89,7 @@ impl Undone {
         has_spoiled_state: false,
         was_due: false,
         has_requests: false,
+        awaits_raise: false,
         is_unreported: false,
     };
 }
@@ -150,9 +153,12 @@ pub(super) fn has_room_for_raise<S: State>(replica: &Replica<Encoded<S>>) -> boo
 
 /// Ends a step: tells the host if a command was undone. The replica reports a due command, because that one waits.
 #[inline]
-pub(super) fn report(state: &mut Encoded<impl State>, cx: &mut Context<'_>) {
+pub(super) fn report(mode: &mut impl Mode, cx: &mut Context<'_>) {
+    let awaits_raise = IS_INLINE && mode.expects_rules();
+    let state = mode.state_mut();
     if IS_INLINE {
         state.undone.has_requests = cx.waiting.held_count() > 0;
+        state.undone.awaits_raise = awaits_raise;
     }
     if core::mem::take(&mut state.undone.is_unreported) {
         cx.event(Event::StateTooLarge { limit: state.edition().ceiling });

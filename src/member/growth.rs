@@ -49,8 +49,6 @@ impl Trials {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Room {
     Enough,
-    /// Enough, unless the group's state is larger than the one that this member has.
-    IfCurrent,
     /// The client must ask again.
     Unknown,
     Lacking,
@@ -76,13 +74,14 @@ pub(super) fn checks_room<S: State>(replica: &Replica<Encoded<S>>) -> bool {
 }
 
 impl Context<'_> {
-    /// Whether the state has room for a client's command in an entry of this term.
+    /// Whether the state has room for a client's command in an entry of this term. `is_next` says that no other command is known to come before it.
     #[cold]
     pub(super) fn room_for<S: State>(
         &mut self,
         replica: &Replica<Encoded<S>>,
         (client, term): (ClientId, Term),
         bytes: &[u8],
+        is_next: bool,
     ) -> Room {
         let Some(command) = &Encoded::<S>::decode(bytes) else {
             // Such bytes have no effect, but they take an entry.
@@ -97,14 +96,16 @@ impl Context<'_> {
             }
             None => {
                 let trial = self.try_out(replica, (client, term), command);
-                let overfills = tries_all
-                    && !replica.overflows()
-                    && !trial.fits(replica.room_in_snapshot(), replica.bytes_of_response(client));
-                if overfills || trial.has_spoiled_state {
+                let room = replica.room_in_snapshot();
+                if trial.has_spoiled_state {
                     return Room::Lacking;
                 }
-                if trial.is_large() && !replica.is_too_large() {
-                    return Room::IfCurrent;
+                if !is_next && !replica.is_too_large() && trial.is_close_call(room) {
+                    return Room::Unknown;
+                }
+                let must_fit = tries_all && !replica.overflows();
+                if must_fit && !trial.fits(room, replica.bytes_of_response(client)) {
+                    return Room::Lacking;
                 }
                 trial.change()
             }
@@ -167,10 +168,7 @@ impl Context<'_> {
     ) -> Room {
         let term = replica.raft().term();
         let term = if term.is_certified() { term.next().unwrap_or(term) } else { term };
-        match self.room_for(replica, (client, term), bytes) {
-            Room::IfCurrent => Room::Enough,
-            room => room,
-        }
+        self.room_for(replica, (client, term), bytes, true)
     }
 
     /// How many requests the log may get before this member has seen what the former ones do. The others wait in their order, so that a
@@ -231,7 +229,7 @@ impl Context<'_> {
             return true;
         }
         match self.room_for_normal(replica, client, bytes) {
-            Room::Enough | Room::IfCurrent => return false,
+            Room::Enough => return false,
             Room::Unknown => self.reply(from, Reply::Busy),
             // The client sends its command with the next attempt.
             Room::Lacking if sequence == 0 && bytes.is_empty() => {

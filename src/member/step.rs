@@ -156,7 +156,7 @@ impl<M: Mode> Member<M> {
         cx.follow_backup(mode, is_usable);
         proposals.follow(mode, is_usable, cx);
         effects::report(mode, is_usable, cx);
-        ceiling::report(mode.state_mut(), cx);
+        ceiling::report(mode, cx);
         if unusable.is_some() {
             cx.give_up();
             founding.give_up(cx);

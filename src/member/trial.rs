@@ -8,7 +8,7 @@
 //!    the trial sees the state that the command will meet. With several at once, each could fit while all together do not.
 //! 2. Clients and due commands take turns, or either could keep the other out.
 //! 3. No member knows which state a critical command will meet, because the council orders it before it chooses the epoch's log. A member
-//!    tries it on its own state, and takes a large one only while it has applied its whole log.
+//!    tries it on its own state, and takes a large one only while it knows of no other command that is under way.
 //!
 //! A command for which the state machine answers [`shrinks_state`](crate::StateMachine::shrinks_state) is not tried.
 
@@ -42,9 +42,10 @@ impl Trial {
         self.after.cmp(&self.before)
     }
 
-    /// Whether the command adds more than other commands leave free.
-    pub(super) const fn is_large(self) -> bool {
-        self.after.saturating_sub(self.before) > KEPT / 2
+    /// Whether the command takes much of this room, and could fit a snapshot at all. Its fate then depends on the commands before it.
+    pub(super) const fn is_close_call(self, room: usize) -> bool {
+        let growth = self.after.saturating_sub(self.before);
+        growth > room / 4 && growth < LONGEST_SNAPSHOT
     }
 
     /// Whether a snapshot with so much room holds the result, if the response replaces one of so many bytes.
@@ -71,7 +72,7 @@ impl<S: State> Encoded<S> {
     #[inline(never)]
     pub(super) fn try_due(&mut self, at: Position, room: usize) -> bool {
         let Some((_, command)) = &self.due_command() else { return false };
-        if self.undone.was_due && self.undone.has_requests {
+        if self.undone.awaits_raise || (self.undone.was_due && self.undone.has_requests) {
             return false;
         }
         if S::shrinks_state(command).is_some() {

@@ -181,10 +181,10 @@ impl Context<'_> {
         }
     }
 
-    /// Tells the clients that would soon repeat their requests to wait.
+    /// Tells the clients that would soon repeat their requests to wait. `is_long` says that even a short queue takes long.
     #[inline]
-    fn announce_delay(&mut self) {
-        while self.waiting.held.len() > self.waiting.most_logged()
+    fn announce_delay(&mut self, is_long: bool) {
+        while (is_long || self.waiting.held.len() > self.waiting.most_logged())
             && let Some(&(to, ..)) = self.waiting.callers.get(self.waiting.told)
             && let Some(&arrival) = self.waiting.arrivals.get(self.waiting.told)
             && self.now.mono.since(arrival) >= self.own.config.timeout
@@ -220,7 +220,7 @@ impl Context<'_> {
                 return;
             }
             match self.room_for_normal(replica, client, &bytes) {
-                Room::Enough | Room::IfCurrent => return,
+                Room::Enough => return,
                 Room::Lacking if replica.state().tries_all() && !replica.overflows() => {
                     if !self.reject_first() {
                         return;
@@ -269,7 +269,9 @@ impl Context<'_> {
 
     fn submit_held(&mut self, mode: &mut impl Mode) -> bool {
         self.refuse_overdue();
-        let awaits_ceiling = mode.replica().state().tries_all() && mode.expects_rules();
+        let awaits_ceiling = mode.replica().state().tries_all()
+            && mode.replica().raft().leads()
+            && mode.expects_rules();
         let mut most = if awaits_ceiling { 0 } else { self.room_in_reserve(mode.replica()) };
         if most > 0 && self.must_check_again(mode.replica()) {
             self.refuse_growth(mode.replica());
@@ -278,7 +280,7 @@ impl Context<'_> {
             || self.waiting.room().min(most) == 0
             || (self.journal.is_syncing() && mode.replica().raft().leads())
         {
-            self.announce_delay();
+            self.announce_delay(awaits_ceiling);
             return false;
         }
         let mut held = core::mem::take(&mut self.waiting.held);

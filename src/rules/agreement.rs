@@ -485,7 +485,9 @@ impl<P: Clone> Agreement<P> {
     /// Whether the rules number is about to rise, as far as this member knows, and has not been so for too long.
     #[must_use]
     pub fn expects_rules(&self) -> bool {
-        let most = if self.held_by.rules.is_empty() { LONGEST_WAIT } else { PATIENCE };
+        // The answer of a member that was heard may only be lost.
+        let unheard = self.held_by.rules.minus(self.heard);
+        let most = if unheard.is_empty() { LONGEST_WAIT } else { PATIENCE };
         self.knows().rules > self.edition.rules && self.rounds < most
     }
 

@@ -262,20 +262,24 @@ impl<S: State, K: Keys> Hybrid<S, K> {
                 Room::Lacking
             }
             [Command::Whole(bytes)] if client != OPERATOR => {
-                let tries_all = replica.state().tries_all();
-                if tries_all && self.agreement.expects_rules() {
+                if replica.state().tries_all() && self.agreement.expects_rules() {
                     return Room::Unknown;
                 }
-                let is_current = replica.applied().entry.index == replica.raft().log().last().index
-                    && !self.group.is_between_epochs();
-                match cx.room_for(replica, (client, self.group.opening().term()), bytes) {
-                    Room::IfCurrent if !is_current => Room::Unknown,
-                    Room::Lacking if !is_current && !replica.is_too_large() => Room::Unknown,
-                    room => room,
-                }
+                let term = self.group.opening().term();
+                cx.room_for(replica, (client, term), bytes, self.is_next(client))
             }
             _ => Room::Enough,
         }
+    }
+
+    /// Whether this member knows of no command that would be applied before the next one of this client.
+    fn is_next(&self, client: ClientId) -> bool {
+        let replica = self.group.replica();
+        let waits = |it: &ClientId| *it != client && self.council.waiting_request(*it).is_some();
+        replica.applied().entry.index == replica.raft().log().last().index
+            && !self.group.is_between_epochs()
+            && !self.constitution().charter().is_closing()
+            && !self.host.callers.all.iter().any(|it| waits(it.0))
     }
 
     pub(super) fn check_request(

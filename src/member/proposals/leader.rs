@@ -112,7 +112,7 @@ pub(super) fn take(
     if replica.is_too_large() {
         let bytes = command.as_deref().unwrap_or_default();
         match cx.room_for_normal(replica, offer.session, bytes) {
-            Room::Enough | Room::IfCurrent => {}
+            Room::Enough => {}
             Room::Lacking if !replica.overflows() => command = None,
             Room::Lacking | Room::Unknown => return false,
         }

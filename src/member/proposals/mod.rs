@@ -186,7 +186,7 @@ impl<M: Mode> Member<M> {
             order: Order::MustTake,
         };
         match cx.room_for_normal(mode.replica(), ClientId::ZERO, bytes) {
-            Room::Enough | Room::IfCurrent => Ok(()),
+            Room::Enough => Ok(()),
             Room::Unknown => Err(Refusal::Unavailable),
             Room::Lacking => Err(Refusal::StateTooLarge),
         }
