@@ -5,6 +5,7 @@ mod batches;
 mod clock_steps;
 mod intake;
 mod life;
+mod line;
 mod load;
 mod overload;
 mod restored;

@@ -91,6 +91,11 @@ impl SlowCluster {
         }
     }
 
+    /// Connects the clients to a node that has restarted.
+    pub(super) fn reconnect(&mut self, id: u8) {
+        self.connections[usize::from(id - 1)] = self.world.client(id);
+    }
+
     /// In how many groups a running member is so.
     pub(super) fn count(&self, is: impl Fn(&Raft) -> bool) -> u64 {
         let member = |id: u8, number| self.world[id].server.raft_in(group(number));
