@@ -3,6 +3,7 @@
 use super::timed_net::{ALL, Asked, EPOCH, MS, Net, SECOND, acquire, read};
 use crate::council::Work;
 use crate::hlc::Stamp;
+use crate::id::View;
 use crate::lease::{Command, Response};
 use crate::time::Span;
 
@@ -144,6 +145,94 @@ fn view_after_timestamps_rise_by(rise: Span) -> u64 {
 fn a_primary_that_freezes_its_timestamps_loses_its_view() {
     assert_eq!(view_after_timestamps_rise_by(Span::millis(100)), 0);
     assert_eq!(view_after_timestamps_rise_by(Span::millis(1)), 1);
+}
+
+/// The view of each member, and the last position that it has executed.
+fn places(net: &Net) -> [(u64, u64); 4] {
+    ALL.map(|at| (net.members[at].pbft().view().number(), net.members[at].executed().number()))
+}
+
+/// A group in which a lease is held for longer than any test lasts.
+fn holding() -> Net {
+    let mut net = group(0);
+    ask(&mut net, &acquire(1, 1, Span::secs(3_000)));
+    net
+}
+
+/// Members 0 to 2 restart after five quiet seconds, which their clocks lose.
+fn restart_three(net: &mut Net) {
+    net.pass(5 * SECOND);
+    (0..3).for_each(|at| net.start_with_steady_clock(at));
+    net.pass(SECOND);
+}
+
+/// Waits until the turn of the first primary is over, and a second more.
+fn pass_first_turn(net: &mut Net) {
+    let is_over = |net: &Net| places(net).iter().all(|it| it.0 > 0);
+    assert!((0..1_000).any(|_| (net.pass(100 * MS), is_over(net)).1), "{:?}", places(net));
+    net.pass(SECOND);
+}
+
+// Member 3 has kept the time that the others have lost, so no word gives back what the carried position takes from its clock.
+#[test]
+fn a_member_that_executes_a_carried_position_late_stays_in_the_view() {
+    let mut net = holding();
+    // It leaves the first view alone, because no other member gets its request.
+    net.loses = |from, to, _| from == 3 || to == 3;
+    net.ask(0, &[3], &read(9, 2));
+    net.pass(5 * SECOND);
+    net.loses = |_, _, _| false;
+    restart_three(&mut net);
+    ask(&mut net, &read(9, 3));
+    net.pass(SECOND);
+    assert_eq!(places(&net), [(0, 3), (0, 3), (0, 3), (1, 2)]);
+    pass_first_turn(&mut net);
+    assert_eq!(places(&net), [(1, 3); 4]);
+    for sequence in 4..7 {
+        ask(&mut net, &read(9, sequence));
+        net.pass(SECOND);
+    }
+    assert_eq!(places(&net), [(1, 6); 4]);
+}
+
+#[test]
+#[ignore = "fails: the member blames the primary for the time that the restarts have lost"]
+fn a_member_that_alone_has_kept_the_time_stays_in_the_view() {
+    let mut net = holding();
+    restart_three(&mut net);
+    pass_first_turn(&mut net);
+    for sequence in 2..5 {
+        ask(&mut net, &read(9, sequence));
+        net.pass(SECOND);
+    }
+    assert_eq!(places(&net), [(1, 5); 4]);
+}
+
+/// For how many positions the primary of view 1 keeps its view, of 30. That view carries a grant over. The timestamps rise by so much every 100 ms.
+fn positions_of_the_second_primary(rise: Span) -> u64 {
+    let mut net = holding();
+    pass_first_turn(&mut net);
+    assert_eq!(net.members[2].pbft().opened().number(), 2);
+    net.loses = |from, _, _| from == 1;
+    let mut stamp = true_time(&net);
+    for index in 3..33 {
+        net.pass(100 * MS);
+        stamp = stamp.after(rise);
+        net.dictate_in(View::new(1), index, stamp, &[read(9, index)]);
+    }
+    net.pass(100 * MS);
+    let [first, _, third, fourth] = places(&net);
+    assert_eq!([third, fourth], [first; 2]);
+    assert_eq!(first.0, if first.1 == 32 { 1 } else { 2 });
+    first.1 - 2
+}
+
+// A checkpoint becomes stable after every fourth position, before a second is lost.
+#[test]
+fn a_primary_that_freezes_its_timestamps_after_carried_positions_loses_its_view() {
+    assert_eq!(positions_of_the_second_primary(Span::millis(100)), 30);
+    let positions = positions_of_the_second_primary(Span::millis(1));
+    assert!((10..20).contains(&positions), "{positions}");
 }
 
 /// The seconds for which a lease of 60 s lasts, if the next client comes after `quiet` and the primary dates its request back.

@@ -201,10 +201,18 @@ impl Net {
 
     /// Member 0 lies as the primary of view 0: it sends both votes for a batch with a stamp of its choice.
     pub(super) fn dictate(&mut self, index: u64, stamp: Stamp, requests: &[Asked]) {
+        self.dictate_in(View::ZERO, index, stamp, requests);
+    }
+
+    /// The same by the primary of this view.
+    pub(super) fn dictate_in(&mut self, view: View, index: u64, stamp: Stamp, requests: &[Asked]) {
+        let liar = self.members[0].pbft().primary_of(view).position();
         let value = Value { digest: self.batch(requests), stamp };
         for phase in [Phase::Prepare, Phase::Commit] {
-            let vote = Vote { phase, view: View::ZERO, index: Index::new(index), value };
-            (1..4).for_each(|to| self.post(0, 0, to, Packet::Message(Message::Vote(vote))));
+            let vote = Vote { phase, view, index: Index::new(index), value };
+            for to in ALL.into_iter().filter(|it| *it != liar) {
+                self.post(0, liar, to, Packet::Message(Message::Vote(vote)));
+            }
         }
     }
 
