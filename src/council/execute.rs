@@ -138,7 +138,9 @@ impl<S: StateMachine> Council<S> {
             let age = now.mono.since(known_since);
             // `now` has the time of the stamps in place of the wall clock.
             steady.clamp(Now { wall: None, ..now }, value.stamp.max(before), self.at.stamp, age);
-            if !was_measuring {
+            // The positions that a view carries over have the timestamps of earlier primaries. A member that executed them late would
+            // otherwise leave the view alone, and commit nothing until the next one.
+            if !was_measuring || index <= self.pbft.opened() {
                 steady.forgive_since(&unclamped);
             }
         }

@@ -242,10 +242,7 @@ impl<S: StateMachine> Council<S> {
             let last = self.pbft.stamped().max(self.at.stamp);
             words.fall_back(now.mono, steady, &own, last, None);
         }
-        // The positions that a view carries over have the timestamps of earlier primaries. A member that executed them late would
-        // otherwise leave the view alone, and commit nothing until the next one.
-        let is_measuring = is_measuring && self.executed > self.pbft.opened();
-        if words.is_time_withheld(now.mono, steady, &Listener { is_measuring, ..own }) {
+        if words.is_time_withheld(now.mono, steady, &own) {
             self.pbft.end_turn();
         }
         let to = own.members.without(own.me);

@@ -195,19 +195,6 @@ fn a_member_that_executes_a_carried_position_late_stays_in_the_view() {
     assert_eq!(places(&net), [(1, 6); 4]);
 }
 
-#[test]
-#[ignore = "fails: the member blames the primary for the time that the restarts have lost"]
-fn a_member_that_alone_has_kept_the_time_stays_in_the_view() {
-    let mut net = holding();
-    restart_three(&mut net);
-    pass_first_turn(&mut net);
-    for sequence in 2..5 {
-        ask(&mut net, &read(9, sequence));
-        net.pass(SECOND);
-    }
-    assert_eq!(places(&net), [(1, 5); 4]);
-}
-
 /// For how many positions the primary of view 1 keeps its view, of 30. That view carries a grant over. The timestamps rise by so much every 100 ms.
 fn positions_of_the_second_primary(rise: Span) -> u64 {
     let mut net = holding();

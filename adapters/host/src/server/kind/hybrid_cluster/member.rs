@@ -39,7 +39,7 @@ use quorate::Machine as _;
 use quorate::codec::Codec;
 use quorate::council::Work;
 use quorate::group::Mode;
-use quorate::id::{ClientId, Index, Members, NodeId, Slot};
+use quorate::id::{ClientId, Index, Members, NodeId, Slot, Term};
 use quorate::raft::Raft;
 use quorate::time::{Instant, Now, Span};
 use std::any::Any;
@@ -119,6 +119,7 @@ impl<S: Service<Command: Codec>> Recipe for RecipeFor<S> {
             wishes_from: Some(Instant::ORIGIN),
             may_wish: true,
             silent: Members::NONE,
+            doubted: Term::ZERO,
             slack: Span::ZERO,
             skipping: Skipping::default(),
         }))
@@ -241,6 +242,8 @@ struct ScheduledMember<S: Service<Command: Codec>> {
     may_wish: bool,
     /// The members that were silent in its last whole turn.
     silent: Members,
+    /// The last term whose leader has been silent. That one may have restarted, so it gets no more time for its line.
+    doubted: Term,
     /// For how long its timers may wait.
     slack: Span,
     skipping: Skipping,

@@ -29,9 +29,7 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
             && !self.is_swept
             && self.held.is_empty()
             && silent == self.silent;
-        let hears_leader = self.raft().leader().is_some_and(|it| !silent.contains(it));
-        let timeout =
-            if hears_leader { may.timing.beside_leader } else { may.timing.election_timeout };
+        let timeout = self.election_timeout(may, silent);
         let core = self.served.member.node.driver.core_mut().inner_mut();
         core.set_election_timeout(now.mono, timeout);
         let last = self.raft().log().last().index;
@@ -76,6 +74,15 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
             self.served.member.node.host.record.to_log.push(Line::new(Level::Warn, line));
         }
         Ok(goes_on)
+    }
+
+    fn election_timeout(&mut self, may: Allowance, silent: Members) -> Span {
+        let term = self.raft().term();
+        let Some(leader) = self.raft().leader() else { return may.timing.election_timeout };
+        if silent.contains(leader) {
+            self.doubted = term;
+        }
+        if self.doubted == term { may.timing.election_timeout } else { may.timing.beside_leader }
     }
 
     fn plan_timers(&mut self, now: Instant, may: Allowance, is_steady: bool) {
