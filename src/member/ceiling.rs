@@ -15,7 +15,7 @@
 use super::encoded::{Command, Encoded};
 use super::growth::{checksum_of, size_of_state};
 use super::mode::Context;
-use super::{Config, Mode, State};
+use super::{Config, State};
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::event::Event;
 use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
@@ -74,24 +74,13 @@ pub(super) struct Undone {
     pub(super) due_waits: bool,
     /// Whether that trial has changed the state for good.
     pub(super) has_spoiled_state: bool,
-    /// Whether the last command was a due one, and whether requests wait for the log.
-    pub(super) was_due: bool,
-    pub(super) has_requests: bool,
-    /// Whether the first raise is expected.
-    pub(super) awaits_raise: bool,
     /// Whether the host is still to be told of another entry.
     is_unreported: bool,
 }
 
 impl Undone {
-    pub(super) const NOTHING: Self = Self {
-        due_waits: false,
-        has_spoiled_state: false,
-        was_due: false,
-        has_requests: false,
-        awaits_raise: false,
-        is_unreported: false,
-    };
+    pub(super) const NOTHING: Self =
+        Self { due_waits: false, has_spoiled_state: false, is_unreported: false };
 }
 
 impl Config {
@@ -153,13 +142,7 @@ pub(super) fn has_room_for_raise<S: State>(replica: &Replica<Encoded<S>>) -> boo
 
 /// Ends a step: tells the host if a command was undone. The replica reports a due command, because that one waits.
 #[inline]
-pub(super) fn report(mode: &mut impl Mode, cx: &mut Context<'_>) {
-    let awaits_raise = IS_INLINE && mode.expects_rules();
-    let state = mode.state_mut();
-    if IS_INLINE {
-        state.undone.has_requests = cx.waiting.held_count() > 0;
-        state.undone.awaits_raise = awaits_raise;
-    }
+pub(super) fn report(state: &mut Encoded<impl State>, cx: &mut Context<'_>) {
     if core::mem::take(&mut state.undone.is_unreported) {
         cx.event(Event::StateTooLarge { limit: state.edition().ceiling });
     }
@@ -187,7 +170,7 @@ impl<S: State> Encoded<S> {
         let is_bounded = self.has_ceiling() && !matches!(entry, Command::Raise(_));
         let before = if is_bounded { size_of_state(self) } else { usize::MAX };
         self.undone.due_waits = false;
-        self.undone.was_due = matches!(entry, Command::Due);
+        self.turns.was_due = matches!(entry, Command::Due);
         let Some(command) = self.complete(at, entry) else {
             if self.has_outgrown(before) {
                 // The merge of this piece is lost, and its leader repeats it after a pause.
@@ -203,7 +186,7 @@ impl<S: State> Encoded<S> {
         if self.has_outgrown(before) && !self.inner.has_failed() && checksum_of(&former) == checksum
         {
             self.inner = former;
-            self.undone.due_waits = self.undone.was_due;
+            self.undone.due_waits = self.turns.was_due;
             self.undone.is_unreported |= !self.undone.due_waits;
             return Effect::Undone;
         }

@@ -20,6 +20,7 @@ use super::config::FIRST_RULES;
 use super::effects::Effects;
 use super::growth::size_of_state;
 use super::requests::Unfit;
+use super::trial::Turns;
 use crate::bounded::{List, SharedBytes};
 use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, decode_length, digest, take};
 use crate::hlc::Stamp;
@@ -124,6 +125,7 @@ pub(super) struct Encoded<S: StateMachine> {
     /// Whether this program has met an entry or a snapshot that it cannot read.
     is_outdated: bool,
     pub(super) undone: Undone,
+    pub(super) turns: Turns,
     pub(super) effects: Effects<S::Command, S::Response>,
 }
 
@@ -137,6 +139,7 @@ impl<S: State> Encoded<S> {
             has_liars: false,
             is_outdated: false,
             undone: Undone::NOTHING,
+            turns: Turns::FIRST,
             effects: Effects::new(),
         }
     }

@@ -8,7 +8,7 @@ use super::journal::Journal;
 use super::mode::{Context, Own, Run};
 use super::proposals::Proposals;
 use super::serve::serve;
-use super::{Input, Member, Mode, Output, Status, Stop, ceiling, effects};
+use super::{Input, Member, Mode, Output, Status, Stop, ceiling, effects, trial};
 use crate::codec::{Codec, Malformed};
 use crate::event::{Event, Ignored, SteppedDown};
 use crate::id::NodeId;
@@ -156,7 +156,8 @@ impl<M: Mode> Member<M> {
         cx.follow_backup(mode, is_usable);
         proposals.follow(mode, is_usable, cx);
         effects::report(mode, is_usable, cx);
-        ceiling::report(mode, cx);
+        ceiling::report(mode.state_mut(), cx);
+        trial::note_turns(mode, cx);
         if unusable.is_some() {
             cx.give_up();
             founding.give_up(cx);

@@ -12,9 +12,10 @@
 //!
 //! A command for which the state machine answers [`shrinks_state`](crate::StateMachine::shrinks_state) is not tried.
 
-use super::State;
 use super::encoded::Encoded;
 use super::growth::{checksum_of, size_of_state};
+use super::mode::Context;
+use super::{Mode, State};
 use crate::bounded::List;
 use crate::codec::Count;
 use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
@@ -61,6 +62,33 @@ impl Trial {
     }
 }
 
+/// What decides whether a due command may go next. No snapshot contains it.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) struct Turns {
+    /// Whether the last command was a due one.
+    pub(super) was_due: bool,
+    /// Whether requests wait for the log.
+    has_requests: bool,
+    /// Whether the first raise is expected.
+    awaits_raise: bool,
+}
+
+impl Turns {
+    pub(super) const FIRST: Self =
+        Self { was_due: false, has_requests: false, awaits_raise: false };
+}
+
+/// Ends a step: tells the state what waits outside of it.
+#[inline]
+pub(super) fn note_turns(mode: &mut impl Mode, cx: &Context<'_>) {
+    if IS_INLINE {
+        let awaits_raise = mode.expects_rules();
+        let turns = &mut mode.state_mut().turns;
+        turns.has_requests = cx.waiting.held_count() > 0;
+        turns.awaits_raise = awaits_raise;
+    }
+}
+
 impl<S: State> Encoded<S> {
     /// Whether this member tries every command before the log gets it.
     #[inline(always)]
@@ -72,7 +100,7 @@ impl<S: State> Encoded<S> {
     #[inline(never)]
     pub(super) fn try_due(&mut self, at: Position, room: usize) -> bool {
         let Some((_, command)) = &self.due_command() else { return false };
-        if self.undone.awaits_raise || (self.undone.was_due && self.undone.has_requests) {
+        if self.turns.awaits_raise || (self.turns.was_due && self.turns.has_requests) {
             return false;
         }
         if S::shrinks_state(command).is_some() {
