@@ -178,6 +178,9 @@ pub trait StateMachine {
     /// With `None`, a [`Member`](crate::member::Member) applies the command to a clone, and takes it unless the clone has grown. A server
     /// guesses: it takes a command of at most 128 bytes, as long as there is room for a wrong guess. So answer for every command if
     /// `apply` has an effect outside the state, if clones share memory, or if the state has many MiB.
+    ///
+    /// Without an allocator, a member also makes that trial for a small state, while its group has no
+    /// [ceiling](crate::member::Config::for_boards). It skips a command for which this method answers, so that command can overfill a snapshot.
     #[must_use]
     fn shrinks_state(_: &Self::Command) -> Option<bool> {
         None

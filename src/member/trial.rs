@@ -113,6 +113,7 @@ impl<S: State> Encoded<S> {
         !self.undone.due_waits
     }
 
+    /// Applies a command to a clone. If the clone shares memory with the state, this restores the state afterwards.
     #[inline(never)]
     pub(super) fn try_out(&self, apply: &dyn Fn(&mut S) -> S::Response) -> Trial {
         let state = &self.inner;
