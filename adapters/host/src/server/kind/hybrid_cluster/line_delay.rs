@@ -3,8 +3,9 @@
 //! That wait lies between two commands of a group. With shorter timers the group would quiesce after each command and wake for the
 //! next, which takes half as many packets more. So the overload that has caused the line would grow.
 //!
-//! A leader pauses for as long as its followers have [told](LineDelay::told) it. They [keep](LineDelay::kept) their timers that long for
-//! two seconds more. Otherwise they would elect other leaders when the load ends, while those pauses last.
+//! Each node [reports](LineDelay::told) its delay to the others, and a leader lengthens its heartbeat interval only as far as all its
+//! followers allow. A node [keeps](LineDelay::kept) the longer election timeout for two seconds after it last reported that delay. Otherwise
+//! its followers would start elections when the load ends, while their leaders still use the long interval.
 
 use quorate::time::{Instant, Span};
 

@@ -28,7 +28,7 @@ const DECAY: u64 = 16;
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(super) struct Timing {
     pub(super) election_timeout: Span,
-    /// The same while the node of the leader is heard. That leader may be waiting for its [line](LineDelay).
+    /// The election timeout in a term whose leader has never been silent. It also follows the [wait in line](LineDelay).
     pub(super) beside_leader: Span,
     /// How many times the configured one [`ROUND_TRIPS`] take, rounded down.
     pub(super) stretch: u64,
