@@ -178,9 +178,6 @@ pub trait StateMachine {
     /// With `None`, a [`Member`](crate::member::Member) applies the command to a clone, and takes it unless the clone has grown. A server
     /// guesses: it takes a command of at most 128 bytes, as long as there is room for a wrong guess. So answer for every command if
     /// `apply` has an effect outside the state, if clones share memory, or if the state has many MiB.
-    ///
-    /// Without an allocator, a member also makes that trial for a small state, while its group has no
-    /// [ceiling](crate::member::Config::for_boards). It skips a command for which this method answers, so that command can overfill a snapshot.
     #[must_use]
     fn shrinks_state(_: &Self::Command) -> Option<bool> {
         None
@@ -198,13 +195,6 @@ pub trait StateMachine {
     #[inline]
     fn room_below_ceiling(&self) -> usize {
         usize::MAX
-    }
-
-    /// Whether a leader may append the command that is due. `room` is that of a snapshot, and `None` while some entry is not applied.
-    #[doc(hidden)]
-    #[inline]
-    fn admits_due(&mut self, _: Position, _room: Option<usize>) -> bool {
-        true
     }
 
     /// Whether a command that is due waits until the state is smaller.

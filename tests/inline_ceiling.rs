@@ -11,7 +11,7 @@ use quorate::group::Mergeable;
 use quorate::hlc::Stamp;
 use quorate::id::{Members, NodeId, Slot};
 use quorate::limits::{BOARD, Limits, QUERIES};
-use quorate::member::client::{Outcome, Refusal, Request};
+use quorate::member::client::{Input, Outcome, Refusal, Request};
 use quorate::member::{Config, Hybrid, Keys, Merging, Mode, Output, Raft};
 use quorate::rules::{Policy, RulesNumber};
 use quorate::time::{Instant, Span, Wall};
@@ -29,17 +29,6 @@ struct Store {
     greeting: u32,
     version: u32,
     counters: Document<u64, ()>,
-    is_blind: Blind,
-}
-
-/// A clone that is made during [`resize_untried`] ignores that command.
-#[derive(PartialEq, Eq, Debug)]
-struct Blind(bool);
-
-impl Clone for Blind {
-    fn clone(&self) -> Self {
-        Self(IS_UNTRIED.get())
-    }
 }
 
 /// The bytes that the state has for each counter beside the document.
@@ -76,7 +65,6 @@ quorate::impl_codec!(enum Command {
 thread_local! {
     /// The version of the program that the members start with.
     static RELEASE: Cell<u32> = const { Cell::new(1) };
-    static IS_UNTRIED: Cell<bool> = const { Cell::new(false) };
 }
 
 impl Store {
@@ -94,7 +82,6 @@ impl StateMachine for Store {
 
     fn apply(&mut self, at: Position, command: &Command) -> bool {
         match command {
-            Command::Resize(_) if self.is_blind.0 => {}
             Command::Resize(bytes) => self.padding = *bytes,
             Command::Plan(bytes) => self.task = *bytes,
             Command::Work if self.task > 0 => self.padding += std::mem::take(&mut self.task),
@@ -186,15 +173,7 @@ fn on_a_large_stack(test: fn()) {
 
 fn empty() -> Store {
     let counters = Document::with_rules(RulesNumber::NEWEST);
-    Store {
-        padding: 0,
-        task: 0,
-        held_until: Stamp::ZERO,
-        greeting: 0,
-        version: 1,
-        counters,
-        is_blind: Blind(false),
-    }
+    Store { padding: 0, task: 0, held_until: Stamp::ZERO, greeting: 0, version: 1, counters }
 }
 
 /// Four boards in four slots, which have agreed on their ceiling.
@@ -216,15 +195,6 @@ fn ask<M: Board>(group: &mut Sandbox<M>, command: Command) -> Outcome<bool> {
 fn ask_anew<M: Board>(group: &mut Sandbox<M>, command: Command) -> Outcome<bool> {
     group.users[0] = group.new_user(0).unwrap();
     ask(group, command)
-}
-
-/// Resizes the state as a leader of version 0.1.2 does, which tries no command.
-#[track_caller]
-fn resize_untried<M: Board>(group: &mut Sandbox<M>, padding: u32) {
-    IS_UNTRIED.set(true);
-    let outcome = ask(group, Command::Resize(padding));
-    IS_UNTRIED.set(false);
-    assert_eq!(outcome, DONE);
 }
 
 fn restart_all<M: Board>(group: &mut Sandbox<M>) {
@@ -306,7 +276,7 @@ fn the_first_raise_waits_for_a_state_that_is_above_the_ceiling() {
     on_a_large_stack(|| {
         let padding = fill(&mut founded::<R>()) + SNAPSHOT / 16 + 50;
         let group = &mut founded_with::<R>(Policy::Keep);
-        resize_untried(group, padding);
+        assert_eq!(ask(group, Command::Resize(padding)), DONE);
         group.config = group.config.clone().with_upgrades(Policy::Raise);
         restart_all(group);
         group.run(Span::secs(2));
@@ -490,7 +460,7 @@ fn the_first_raise_does_not_overfill_a_state_that_just_fits() {
     on_a_large_stack(|| {
         let padding = fill(&mut founded::<R>()) + SNAPSHOT / 16 + 175;
         let group = &mut founded_with::<R>(Policy::Keep);
-        resize_untried(group, padding);
+        assert_eq!(ask(group, Command::Resize(padding)), DONE);
         (0..BOARD.entries).for_each(|_| restart_all(group));
         assert_ne!(entries_in_restart(group), 0, "the group still compacts its log");
         group.config = group.config.clone().with_upgrades(Policy::Raise);
@@ -611,15 +581,24 @@ fn a_node_that_joins_a_group_for_boards_undoes_the_same_commands() {
     on_a_large_stack(|| join::<H>(Policy::Raise));
 }
 
-/// A founder is down, so the others still ask for the first raise when the state passes the ceiling.
-fn sleep_while_the_raise_waits<M: Board>() {
-    let padding = fill(&mut founded::<M>()) + 50;
-    let group = &mut founded_with::<M>(Policy::Keep);
-    group.config = group.config.clone().with_upgrades(Policy::Raise);
+/// A group that has had a command with rules 7. Three members have restarted and ask for the first raise, and the fourth is down.
+fn upgraded_without_a_member<M: Board>(seed: u64) -> Sandbox<M> {
+    let config = Sandbox::<M>::config(4).with_limits(Limits { members: 4, ..BOARD });
+    let mut group =
+        Sandbox::<M>::new(&config.clone().with_upgrades(Policy::Keep), empty(), seed).unwrap();
+    assert_eq!(ask(&mut group, Command::Resize(0)), DONE);
+    group.config = config;
     group.crash(3);
     (0..3).for_each(|at| group.start(at).unwrap());
     group.run(Span::secs(2));
-    resize_untried(group, padding);
+    group
+}
+
+/// A founder is down, so the others still ask for the first raise when the state passes the ceiling.
+fn sleep_while_the_raise_waits<M: Board>() {
+    let padding = fill(&mut founded::<M>()) + 50;
+    let group = &mut upgraded_without_a_member::<M>(1);
+    assert_eq!(ask(group, Command::Resize(padding)), DONE);
     group.run(Span::secs(1));
     let deadline = group.members().filter_map(|it| it.deadline()).min().unwrap();
     let overdue = group.now.mono.since(deadline);
@@ -724,7 +703,7 @@ fn a_first_state_of_a_hybrid_group_leaves_room_for_the_next_leader() {
 fn restart_with_a_state_that_just_fits(policy: Policy) {
     let padding = fill(&mut founded::<H>()) + SNAPSHOT / 16 + 175;
     let group = &mut founded_with::<H>(Policy::Keep);
-    resize_untried(group, padding);
+    assert_eq!(ask(group, Command::Resize(padding)), DONE);
     group.config = group.config.clone().with_upgrades(policy);
     assert_outlasts_restarts(group);
 }
@@ -820,7 +799,7 @@ fn raise_the_version_first<M: Board>() {
         RELEASE.set(1);
         let mut group = founded_with::<M>(Policy::Keep);
         (0..BOARD.sessions).for_each(|_| _ = ask_anew(&mut group, Command::Read));
-        resize_untried(&mut group, padding);
+        assert_eq!(ask(&mut group, Command::Resize(padding)), DONE);
         RELEASE.set(2);
         group.config = group.config.clone().with_upgrades(Policy::Raise);
         restart_all(&mut group);
@@ -846,13 +825,9 @@ fn the_first_raise_of_a_hybrid_group_waits_for_room_for_a_field_of_the_second_ve
 fn a_hybrid_board_that_lags_does_not_submit_a_raise_without_room() {
     on_a_large_stack(|| {
         let padding = fill(&mut founded::<H>()) + SNAPSHOT / 16 + 175;
-        let config = Sandbox::<H>::config(4).with_limits(Limits { members: 4, ..BOARD });
         for seed in 0..4 {
-            let group = &mut Sandbox::<H>::new(&config, empty(), seed).unwrap();
-            group.run(Span::millis(100));
-            group.crash(3);
-            group.run(Span::secs(2));
-            resize_untried(group, padding);
+            let group = &mut upgraded_without_a_member::<H>(seed);
+            assert_eq!(ask(group, Command::Resize(padding)), DONE);
             for _ in 0..3 {
                 (0..3).for_each(|at| group.start(at).unwrap());
                 group.run(Span::secs(2));
@@ -880,46 +855,105 @@ fn a_board_without_a_leader_names_the_silent_members_that_hold_the_raise_back() 
     });
 }
 
-/// The group has the default settings. A founder is lost before the first raise, so the group never gets a ceiling.
-fn without_a_ceiling<M: Board>() -> Sandbox<M> {
+/// A snapshot has no room for this.
+const OVERFILL: Command = Command::Resize(SNAPSHOT + 1);
+
+/// Four boards with the default settings, which have taken no step yet.
+fn founding<M: Mode<State = Store, Keys: SandboxKeys>>(first: Store, seed: u64) -> Sandbox<M> {
     let config = Sandbox::<M>::config(4).with_limits(Limits { members: 4, ..BOARD });
-    let mut group = Sandbox::<M>::new(&config, empty(), 1).unwrap();
-    group.run(Span::millis(100));
-    group.crash(3);
-    group.run(Span::secs(2));
-    assert!(group.members().all(|it| it.rules_number() < RulesNumber::NEWEST));
-    group
+    Sandbox::new(&config, first, seed).unwrap()
 }
 
-fn refuse_without_a_ceiling<M: Board>(large: &Request<Command>) {
-    let group = &mut without_a_ceiling::<M>();
-    assert_eq!(group.ask(0, large), Ok(TOO_LARGE));
-    assert_eq!(ask(group, Command::Resize(SNAPSHOT / 2)), DONE);
-    assert_eq!(group.ask(0, large), Ok(TOO_LARGE));
+fn has_newest_rules<M: Board>(group: &Sandbox<M>) -> bool {
+    group.members().all(|it| it.rules_number() == RulesNumber::NEWEST)
+}
+
+fn lose_a_founder<M: Board>(request: &Request<Command>, after: Span) {
+    let group = &mut founding::<M>(empty(), 1);
+    group.run(after);
+    group.crash(3);
+    assert_eq!(group.ask(0, request), Ok(TOO_LARGE), "after {after:?}");
     assert_outlasts_restarts(group);
 }
 
 #[test]
-fn boards_without_a_ceiling_refuse_a_command_that_would_overfill_a_snapshot() {
-    const LARGE: Command = Command::Resize(SNAPSHOT + 1);
-    on_a_large_stack(|| refuse_without_a_ceiling::<R>(&Request::Normal(LARGE)));
-    on_a_large_stack(|| refuse_without_a_ceiling::<H>(&Request::Normal(LARGE)));
-    on_a_large_stack(|| refuse_without_a_ceiling::<H>(&Request::Critical(LARGE)));
+fn a_new_group_gets_its_ceiling_without_a_founder_that_is_lost() {
+    on_a_large_stack(|| {
+        for after in [100, 200].map(Span::millis) {
+            lose_a_founder::<R>(&Request::Normal(OVERFILL), after);
+            lose_a_founder::<H>(&Request::Normal(OVERFILL), after);
+        }
+        lose_a_founder::<H>(&Request::Critical(OVERFILL), Span::ZERO);
+    });
 }
 
-fn postpone_a_task_without_a_ceiling<M: Board>() {
-    let group = &mut without_a_ceiling::<M>();
-    assert_eq!(ask(group, Command::Resize(SNAPSHOT / 2)), DONE);
-    assert_eq!(ask(group, Command::Plan(SNAPSHOT / 2)), DONE);
-    group.run(Span::secs(1));
-    assert!(group.members().all(|it| it.state().task > 0));
-    assert_eq!(ask(group, Command::Resize(0)), DONE);
-    group.run(Span::secs(1));
-    assert!(group.members().all(|it| it.state().padding == SNAPSHOT / 2));
+/// A client asks at once. The last founder starts so many milliseconds late, each link takes so many, and so many of a thousand frames are lost.
+fn ask_while_founding<M: Board>(request: &Request<Command>) {
+    for (late, latency, lost) in [(0, 0, 0), (300, 0, 0), (3_000, 0, 0), (0, 30, 0), (0, 0, 100)] {
+        for seed in 0..10 {
+            let group = &mut founding::<M>(empty(), seed);
+            group.hosts.iter_mut().for_each(|it| it.link.latency = Span::millis(latency));
+            group.faults.lost = lost;
+            group.step_user(0, Input::Ask(request)).unwrap();
+            group.crash(3);
+            group.run(Span::millis(late));
+            group.start(3).unwrap();
+            group.run(Span::secs(8));
+            let case = (late, latency, lost, seed);
+            assert!(has_newest_rules(group), "{case:?}");
+            assert!(group.members().all(|it| it.state().padding == 0), "{case:?}");
+            assert_eq!(ask_anew(group, Command::Resize(1)), DONE, "{case:?}");
+        }
+    }
 }
 
 #[test]
-fn without_a_ceiling_a_due_command_waits_until_a_snapshot_has_room_for_it() {
-    on_a_large_stack(postpone_a_task_without_a_ceiling::<R>);
-    on_a_large_stack(postpone_a_task_without_a_ceiling::<H>);
+fn the_commands_of_a_new_raft_group_wait_for_its_ceiling() {
+    on_a_large_stack(|| ask_while_founding::<R>(&Request::Normal(OVERFILL)));
+}
+
+#[test]
+fn the_commands_of_a_new_hybrid_group_wait_for_its_ceiling() {
+    on_a_large_stack(|| ask_while_founding::<H>(&Request::Normal(OVERFILL)));
+    on_a_large_stack(|| ask_while_founding::<H>(&Request::Critical(OVERFILL)));
+}
+
+fn begin_with_a_task<M: Board>() {
+    let group = &mut founding::<M>(Store { task: SNAPSHOT, ..empty() }, 1);
+    group.run(Span::secs(3));
+    assert!(group.members().all(|it| it.state().padding == 0));
+}
+
+#[test]
+fn a_command_that_is_due_from_the_start_waits_for_the_ceiling() {
+    on_a_large_stack(begin_with_a_task::<R>);
+    on_a_large_stack(begin_with_a_task::<H>);
+}
+
+fn keep_on_one_founder<M: Board>() {
+    let group = &mut founding::<M>(empty(), 1);
+    group.config = group.config.clone().with_upgrades(Policy::Keep);
+    group.start(3).unwrap();
+    assert_eq!(ask(group, Command::Resize(1)), DONE);
+    group.run(Span::secs(5));
+    assert!(group.members().all(|it| it.rules_number() < RulesNumber::NEWEST));
+}
+
+#[test]
+fn a_founder_that_keeps_its_rules_holds_back_the_raise_and_no_command() {
+    on_a_large_stack(keep_on_one_founder::<R>);
+    on_a_large_stack(keep_on_one_founder::<H>);
+}
+
+fn upgrade_without_a_member<M: Board>() {
+    let group = &mut upgraded_without_a_member::<M>(1);
+    assert_eq!(ask(group, Command::Resize(2)), DONE);
+    group.run(Span::secs(10));
+    assert!(group.members().all(|it| it.rules_number() < RulesNumber::NEWEST));
+}
+
+#[test]
+fn a_group_that_has_had_a_command_waits_for_a_silent_member() {
+    on_a_large_stack(upgrade_without_a_member::<R>);
+    on_a_large_stack(upgrade_without_a_member::<H>);
 }

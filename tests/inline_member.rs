@@ -214,31 +214,8 @@ mod without_an_allocator {
     }
 
     /// A command sets the number of its bytes. With [`TICKING`] bytes, a command that changes nothing is always due.
-    struct Blob {
-        length: u32,
-        /// Whether it ignores commands.
-        is_blind: bool,
-    }
-
-    thread_local! {
-        static IS_UNTRIED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
-    }
-
-    impl Clone for Blob {
-        fn clone(&self) -> Self {
-            Self { length: self.length, is_blind: IS_UNTRIED.get() }
-        }
-    }
-
-    const EMPTY_BLOB: Blob = Blob { length: 0, is_blind: false };
-
-    /// Asks as if the leader had version 0.1.2, which tries no command on a clone.
-    fn untried<T>(ask: impl FnOnce() -> T) -> T {
-        IS_UNTRIED.set(true);
-        let outcome = ask();
-        IS_UNTRIED.set(false);
-        outcome
-    }
+    #[derive(Clone)]
+    struct Blob(u32);
 
     /// States of so many bytes fit no snapshot.
     const OVERFLOWING: u32 = BOARD.snapshot as u32 + 1;
@@ -249,21 +226,19 @@ mod without_an_allocator {
         type Response = ();
 
         fn apply(&mut self, _: Position, length: &u32) {
-            if !self.is_blind {
-                self.length = *length;
-            }
+            self.0 = *length;
         }
 
         fn due(&self) -> Option<(Stamp, u32)> {
-            (self.length == TICKING).then_some((Stamp::ZERO, TICKING))
+            (self.0 == TICKING).then_some((Stamp::ZERO, TICKING))
         }
 
         fn snapshot<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
-            sink.put(&vec![7; self.length as usize])
+            sink.put(&vec![7; self.0 as usize])
         }
 
         fn restore(&mut self, bytes: &[u8]) -> Result<(), Malformed> {
-            self.length = bytes.len() as u32;
+            self.0 = bytes.len() as u32;
             Ok(())
         }
     }
@@ -273,9 +248,9 @@ mod without_an_allocator {
     /// A group with a log of so many entries, after these commands. It keeps its first rules, so it has no ceiling.
     fn resized(entries: usize, lengths: impl IntoIterator<Item = u32>) -> Blobs {
         let config = Blobs::config(3).with_limits(Limits { entries, ..BOARD });
-        let mut group = Blobs::new(&config.with_upgrades(Policy::Keep), EMPTY_BLOB, 1).unwrap();
+        let mut group = Blobs::new(&config.with_upgrades(Policy::Keep), Blob(0), 1).unwrap();
         for length in lengths {
-            assert_eq!(untried(|| group.ask(0, &Request::Normal(length))), Ok(Outcome::Done(())));
+            assert_eq!(group.ask(0, &Request::Normal(length)), Ok(Outcome::Done(())));
             group.run(Span::millis(100));
         }
         group
@@ -321,12 +296,9 @@ mod without_an_allocator {
             type Boards = Sandbox<Hybrid<Blob, TestKeys>>;
             let config = Boards::config(4).with_limits(Limits { members: 5, ..BOARD });
             let without_a_ceiling = config.clone().with_upgrades(Policy::Keep);
-            let group = &mut Boards::new(&without_a_ceiling, EMPTY_BLOB, 1).unwrap();
+            let group = &mut Boards::new(&without_a_ceiling, Blob(0), 1).unwrap();
             group.run(Span::secs(2));
-            assert_eq!(
-                untried(|| group.ask(0, &Request::Normal(OVERFLOWING))),
-                Ok(Outcome::Done(()))
-            );
+            assert_eq!(group.ask(0, &Request::Normal(OVERFLOWING)), Ok(Outcome::Done(())));
             group.config = config;
             (0..4).for_each(|at| group.start(at).unwrap());
             group.run(Span::secs(2));
@@ -647,14 +619,14 @@ mod without_an_allocator {
             type Boards = Sandbox<Hybrid<Blob, TestKeys>>;
             let config =
                 Boards::config(4).with_limits(Limits { members: 4, ..BOARD }).with_frame_size(384);
-            let mut group = Boards::new(&config, EMPTY_BLOB, 1).unwrap();
+            let mut group = Boards::new(&config, Blob(0), 1).unwrap();
             group.hosts[3].sides = 2;
             for _ in 0..2 * BOARD.entries {
                 assert_eq!(group.ask(0, &Request::Normal(2_800)), Ok(Outcome::Done(())));
             }
             group.hosts[3].sides = 1;
             group.faults.lost = 300;
-            let is_level = |it: &Boards| it.members().all(|it| it.state().length == 2_800);
+            let is_level = |it: &Boards| it.members().all(|it| it.state().0 == 2_800);
             assert!(group.run_until(Span::secs(30), is_level));
         });
     }

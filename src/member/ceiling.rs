@@ -6,6 +6,7 @@
 //!
 //! 1. The group has a *ceiling*: the room for the state in a snapshot, beside all sessions and members that the group may get. A group
 //!    [for boards](Config::for_boards) begins with one. With each raise of their edition, the members [agree](crate::rules::agreement) on the next.
+//!    Any other new group of boards gets one with its first raise, for which its commands wait.
 //! 2. A member undoes a command that has grown the state beyond the ceiling. Its response is [`Effect::Undone`].
 //! 3. Snapshots leave out the responses for which the rest of the ceiling has no room.
 //!
@@ -18,9 +19,10 @@ use super::mode::Context;
 use super::{Config, State};
 use crate::codec::{Codec, Malformed, NoRoom, Sink};
 use crate::event::Event;
+use crate::id::Index;
 use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
 use crate::replica::{EMPTY_SESSION, Replica};
-use crate::rules::agreement::{Agreement, NO_CEILING, ceiling_in};
+use crate::rules::agreement::{Agreement, NO_CEILING, Settled, ceiling_in};
 use crate::state_machine::Position;
 
 /// The most bytes of a snapshot's position, configuration and lengths.
@@ -67,20 +69,17 @@ impl<R: Codec> Codec for Effect<R> {
     }
 }
 
-/// What a member remembers of the entries that it has undone or tried. No snapshot contains it.
+/// What a member remembers of the entries that it has undone. No snapshot contains it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Undone {
-    /// Whether the last entry was a due command, and was undone, or the trial of one has failed since. A leader would otherwise append it again and again.
+    /// Whether the last entry was a due command, and was undone. A leader would otherwise append it again and again.
     pub(super) due_waits: bool,
-    /// Whether that trial has changed the state for good.
-    pub(super) has_spoiled_state: bool,
     /// Whether the host is still to be told of another entry.
     is_unreported: bool,
 }
 
 impl Undone {
-    pub(super) const NOTHING: Self =
-        Self { due_waits: false, has_spoiled_state: false, is_unreported: false };
+    pub(super) const NOTHING: Self = Self { due_waits: false, is_unreported: false };
 }
 
 impl Config {
@@ -130,7 +129,7 @@ fn bytes(count: usize) -> u32 {
 /// Whether a board's state is known to have room for the first raise, which adds an edition and perhaps the fields of a new version. A member that has just started does
 /// not know that, because it has not applied its log yet.
 #[inline]
-pub(super) fn has_room_for_raise<S: State>(replica: &Replica<Encoded<S>>) -> bool {
+fn has_room_for_raise<S: State>(replica: &Replica<Encoded<S>>) -> bool {
     if !IS_INLINE || replica.state().has_ceiling() {
         return true;
     }
@@ -138,6 +137,26 @@ pub(super) fn has_room_for_raise<S: State>(replica: &Replica<Encoded<S>>) -> boo
     let raises_version = S::newest_version() > replica.state().edition().version;
     let for_version = if raises_version { LONGEST_SNAPSHOT / 16 } else { 0 };
     is_current && replica.fits_without_responses(EDITION.saturating_add(for_version))
+}
+
+/// Lets the agreement settle. In a [new group of boards](crate::rules::agreement), commands then wait for the ceiling. `hears_all` says
+/// whether every running member sends frames to this one.
+#[inline]
+pub(super) fn settle<S: State, P: Clone>(
+    agreement: &mut Agreement<P>,
+    replica: &mut Replica<Encoded<S>>,
+    hears_all: bool,
+    settle: impl FnOnce(&mut Agreement<P>) -> Settled<P>,
+) -> Settled<P> {
+    let is_new = IS_INLINE && !replica.state().has_ceiling() && replica.is_unused();
+    // Any group looks new to a member that has not applied its log.
+    let applied = replica.applied().entry.index;
+    let is_level = applied > Index::ZERO && applied == replica.raft().log().last().index;
+    agreement.note_room(has_room_for_raise(replica));
+    agreement.note_new(is_new && is_level && hears_all);
+    let settled = settle(agreement);
+    replica.await_ceiling(is_new && agreement.is_awaited());
+    settled
 }
 
 /// Ends a step: tells the host if a command was undone. The replica reports a due command, because that one waits.
@@ -170,7 +189,6 @@ impl<S: State> Encoded<S> {
         let is_bounded = self.has_ceiling() && !matches!(entry, Command::Raise(_));
         let before = if is_bounded { size_of_state(self) } else { usize::MAX };
         self.undone.due_waits = false;
-        self.turns.was_due = matches!(entry, Command::Due);
         let Some(command) = self.complete(at, entry) else {
             if self.has_outgrown(before) {
                 // The merge of this piece is lost, and its leader repeats it after a pause.
@@ -186,7 +204,7 @@ impl<S: State> Encoded<S> {
         if self.has_outgrown(before) && !self.inner.has_failed() && checksum_of(&former) == checksum
         {
             self.inner = former;
-            self.undone.due_waits = self.turns.was_due;
+            self.undone.due_waits = matches!(entry, Command::Due);
             self.undone.is_unreported |= !self.undone.due_waits;
             return Effect::Undone;
         }

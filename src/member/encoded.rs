@@ -20,7 +20,6 @@ use super::config::FIRST_RULES;
 use super::effects::Effects;
 use super::growth::size_of_state;
 use super::requests::Unfit;
-use super::trial::Turns;
 use crate::bounded::{List, SharedBytes};
 use crate::codec::{Codec, Count, Malformed, NoRoom, Sink, decode_length, digest, take};
 use crate::hlc::Stamp;
@@ -125,7 +124,6 @@ pub(super) struct Encoded<S: StateMachine> {
     /// Whether this program has met an entry or a snapshot that it cannot read.
     is_outdated: bool,
     pub(super) undone: Undone,
-    pub(super) turns: Turns,
     pub(super) effects: Effects<S::Command, S::Response>,
 }
 
@@ -139,7 +137,6 @@ impl<S: State> Encoded<S> {
             has_liars: false,
             is_outdated: false,
             undone: Undone::NOTHING,
-            turns: Turns::FIRST,
             effects: Effects::new(),
         }
     }
@@ -162,8 +159,6 @@ impl<S: State> Encoded<S> {
     pub(super) fn why_unusable(&self) -> Option<Stop> {
         if self.is_outdated {
             Some(Stop::OlderProgram)
-        } else if self.undone.has_spoiled_state {
-            Some(Stop::SharedState)
         } else {
             self.inner.has_failed().then_some(Stop::StateFailed)
         }
@@ -265,7 +260,7 @@ impl<S: State> Encoded<S> {
         command
     }
 
-    pub(super) fn due_command(&self) -> Option<(Stamp, S::Command)> {
+    fn due_command(&self) -> Option<(Stamp, S::Command)> {
         self.inner.due().filter(|it| self.allows(&it.1))
     }
 
@@ -371,10 +366,6 @@ impl<S: State> StateMachine for Encoded<S> {
             return usize::MAX;
         }
         (self.edition.ceiling as usize).saturating_sub(size_of_state(self))
-    }
-
-    fn admits_due(&mut self, at: Position, room: Option<usize>) -> bool {
-        !self.tries_all() || room.is_some_and(|room| self.try_due(at, room))
     }
 
     fn waits_for_room(&self) -> bool {

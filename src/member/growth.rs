@@ -6,18 +6,17 @@
 //! A leader sees what a command does only when it applies it. So its log gets no more commands at once than the reserve has room for.
 //!
 //! Only the member that a client asks decides this. Members measure at different times, so none holds another one to its own view.
-//! What passes the reserve of a board all the same meets the [ceiling](super::ceiling). A board that has none yet [tries](super::trial) every command.
+//! What passes the reserve of a board all the same meets the [ceiling](super::ceiling).
 
 use super::encoded::Encoded;
 use super::frames::Checksum;
 use super::mode::Context;
 use super::requests::{Ask, Caller, Reply, Unfit};
-use super::trial::Trial;
 use super::{Mode, State, Stop};
+use crate::bounded::List;
 use crate::codec::{Count, Sink};
-use crate::event::Event;
 use crate::id::{ClientId, EntryId, Term};
-use crate::limits::{COMMAND, IS_INLINE};
+use crate::limits::{COMMAND, IS_INLINE, LONGEST_SNAPSHOT};
 use crate::replica::{Outcome, Replica};
 use crate::state_machine::{Position, StateMachine};
 use crate::time::{Instant, Span};
@@ -67,96 +66,36 @@ pub(super) fn checksum_of(state: &impl State) -> u64 {
     sum.0
 }
 
-/// Whether a member asks for [room](Context::room_for) before the log gets a command.
-#[inline(always)]
-pub(super) fn checks_room<S: State>(replica: &Replica<Encoded<S>>) -> bool {
-    replica.is_too_large() || replica.state().tries_all()
-}
-
 impl Context<'_> {
-    /// Whether the state has room for a client's command in an entry of this term. `is_next` says that no other command is known to come before it.
+    /// Whether a state that is too large has room for a client's command in an entry of this term.
     #[cold]
     pub(super) fn room_for<S: State>(
         &mut self,
         replica: &Replica<Encoded<S>>,
         (client, term): (ClientId, Term),
         bytes: &[u8],
-        is_next: bool,
     ) -> Room {
         let Some(command) = &Encoded::<S>::decode(bytes) else {
             // Such bytes have no effect, but they take an entry.
             return if replica.is_full() { Room::Lacking } else { Room::Enough };
         };
-        let tries_all = replica.state().tries_all();
         let change = match S::shrinks_state(command) {
             Some(true) => Ordering::Less,
             Some(false) => Ordering::Greater,
-            None if !tries_all && self.now.mono < self.waiting.trials.next_at => {
-                return Room::Unknown;
-            }
+            None if self.now.mono < self.waiting.trials.next_at => return Room::Unknown,
             None => {
-                let trial = self.try_out(replica, (client, term), command);
-                let room = replica.room_in_snapshot();
-                if trial.has_spoiled_state {
-                    return Room::Lacking;
-                }
-                if !is_next && !replica.is_too_large() && trial.is_close_call(room) {
-                    return Room::Unknown;
-                }
-                let must_fit = tries_all && !replica.overflows();
-                if must_fit && !trial.fits(room, replica.bytes_of_response(client)) {
-                    return Room::Lacking;
-                }
-                trial.change()
+                let last = replica.applied();
+                let entry = EntryId::new(term, last.entry.index.next());
+                let stamp = replica.time(self.now).plus(1);
+                let at = Position { entry, stamp };
+                self.try_out(replica, (client, at), command)
             }
         };
         match change {
             Ordering::Less => Room::Enough,
             Ordering::Equal if !replica.is_full() => Room::Enough,
-            _ if !replica.is_too_large() => Room::Enough,
             _ => Room::Lacking,
         }
-    }
-
-    /// Whether a snapshot has room for all pieces of a merge, and then for its result in their place.
-    #[inline(never)]
-    pub(super) fn has_room_for_merge<S: State>(
-        &mut self,
-        replica: &Replica<Encoded<S>>,
-        client: ClientId,
-        whole: &[u8],
-    ) -> bool {
-        let Some(command) = &Encoded::<S>::decode(whole) else { return false };
-        if S::shrinks_state(command).is_some() {
-            return true;
-        }
-        let trial = self.try_out(replica, (client, replica.raft().term()), command);
-        let room = replica.room_in_snapshot().saturating_add(replica.state().pieces.len());
-        let has_room = whole.len() <= room && trial.fits(room, replica.bytes_of_response(client));
-        if !has_room {
-            let limit = replica.state_limit().try_into().unwrap_or(u32::MAX);
-            self.event(Event::StateTooLarge { limit });
-        }
-        has_room
-    }
-
-    /// Tries a client's command as the next entry.
-    #[inline(never)]
-    fn try_out<S: State>(
-        &mut self,
-        replica: &Replica<Encoded<S>>,
-        (client, term): (ClientId, Term),
-        command: &S::Command,
-    ) -> Trial {
-        let entry = EntryId::new(term, replica.applied().entry.index.next());
-        let at = Position { entry, stamp: replica.time(self.now).plus(1) };
-        let trial = replica.state().try_out(&|it| it.apply_for(client, at, command));
-        let bytes = if trial.before == usize::MAX { replica.state_limit() } else { trial.before };
-        self.waiting.trials = Trials {
-            next_at: self.now.mono.after(PAUSE.times((bytes >> 20) as u64)),
-            has_spoiled_state: self.waiting.trials.has_spoiled_state || trial.has_spoiled_state,
-        };
-        trial
     }
 
     /// The same for a normal command.
@@ -168,17 +107,16 @@ impl Context<'_> {
     ) -> Room {
         let term = replica.raft().term();
         let term = if term.is_certified() { term.next().unwrap_or(term) } else { term };
-        self.room_for(replica, (client, term), bytes, true)
+        self.room_for(replica, (client, term), bytes)
     }
 
     /// How many requests the log may get before this member has seen what the former ones do. The others wait in their order, so that a
     /// busy host cannot take all room as soon as it is free.
-    #[cfg_attr(feature = "alloc", inline)]
-    #[cfg_attr(not(feature = "alloc"), inline(never))]
+    #[inline]
     pub(super) fn room_in_reserve<S: State>(&self, replica: &Replica<Encoded<S>>) -> usize {
         if !replica.raft().leads() {
             usize::MAX
-        } else if replica.state().tries_all() && replica.is_due_next(self.now.mono) {
+        } else if replica.awaits_ceiling() {
             0
         } else {
             replica.room_for_commands(self.growth_of_each(replica))
@@ -188,21 +126,49 @@ impl Context<'_> {
     /// Whether the next command could pass the rest of the reserve. The state may have grown since that command has arrived.
     #[inline]
     pub(super) fn must_check_again<S: State>(&self, replica: &Replica<Encoded<S>>) -> bool {
-        checks_room(replica)
+        replica.is_too_large()
             && replica.raft().leads()
             && !replica.has_room_for(self.growth_of_each(replica))
     }
 
     #[inline]
     fn growth_of_each<S: State>(&self, replica: &Replica<Encoded<S>>) -> usize {
-        if replica.state().tries_all() {
-            return usize::MAX;
-        }
         let longest = self.own.config.longest_command();
         let are_short = !IS_INLINE && !self.waiting.has_long && replica.leads_and_is_current();
         let command = if are_short { longest.min(COMMAND) } else { longest };
         let reserve = if IS_INLINE { replica.least_reserve() } else { 0 };
         command.saturating_add(AROUND_COMMAND).max(reserve)
+    }
+
+    /// Compares the size of a state after a command with its size before.
+    #[inline(never)]
+    fn try_out<S: State>(
+        &mut self,
+        replica: &Replica<Encoded<S>>,
+        (client, at): (ClientId, Position),
+        command: &S::Command,
+    ) -> Ordering {
+        let state = &replica.state().inner;
+        let before = size_of_state(state);
+        let checksum = checksum_of(state);
+        let mut saved = List::<u8, LONGEST_SNAPSHOT>::new();
+        let is_saved = state.snapshot(&mut saved).is_ok();
+        let mut clone = state.clone();
+        clone.apply_for(client, at, command);
+        let after = size_of_state(&clone);
+        // If the state has changed, the clone shares its memory. Restoring the clone then restores the state too.
+        if is_saved && checksum_of(state) != checksum && clone.restore(&saved).is_ok() {
+            clone.set_group_version(replica.state().edition().version);
+        }
+        let mebibytes = if before == usize::MAX { replica.state_limit() } else { before } >> 20;
+        self.waiting.trials = Trials {
+            next_at: self.now.mono.after(PAUSE.times(mebibytes as u64)),
+            has_spoiled_state: checksum_of(state) != checksum,
+        };
+        if self.waiting.trials.has_spoiled_state {
+            return Ordering::Greater;
+        }
+        after.cmp(&before)
     }
 
     /// Answers a normal request that the log must not get now. Returns whether it has.

@@ -444,9 +444,6 @@ impl<M: Mode<State: Mergeable>> Drive<M::State, M::Keys> for Merging<M> {
     fn expects_version(&self) -> bool {
         self.inner.expects_version()
     }
-    fn expects_rules(&self) -> bool {
-        self.inner.expects_rules()
-    }
     fn room(&self) -> usize {
         self.inner.room()
     }

@@ -121,7 +121,6 @@ mod step;
 mod sum;
 mod tickets;
 mod transfer;
-mod trial;
 mod waiting;
 mod wall_clock;
 

@@ -159,8 +159,6 @@ pub(super) trait Drive<S: State, K>: Sized + BackUp<K> {
     fn held_by(&self) -> HeldBy;
     /// Whether the version is about to rise, as far as this member knows.
     fn expects_version(&self) -> bool;
-    /// Whether the rules number is about to rise.
-    fn expects_rules(&self) -> bool;
     /// Why the member must not go on with its state.
     fn why_unusable(&self) -> Option<Stop> {
         self.replica().state().why_unusable()

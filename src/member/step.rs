@@ -8,7 +8,7 @@ use super::journal::Journal;
 use super::mode::{Context, Own, Run};
 use super::proposals::Proposals;
 use super::serve::serve;
-use super::{Input, Member, Mode, Output, Status, Stop, ceiling, effects, trial};
+use super::{Input, Member, Mode, Output, Status, Stop, ceiling, effects};
 use crate::codec::{Codec, Malformed};
 use crate::event::{Event, Ignored, SteppedDown};
 use crate::id::NodeId;
@@ -157,7 +157,6 @@ impl<M: Mode> Member<M> {
         proposals.follow(mode, is_usable, cx);
         effects::report(mode, is_usable, cx);
         ceiling::report(mode.state_mut(), cx);
-        trial::note_turns(mode, cx);
         if unusable.is_some() {
             cx.give_up();
             founding.give_up(cx);

@@ -12,7 +12,7 @@ use super::growth::{Room, Trials};
 use super::mode::Context;
 use super::proposals::Heard;
 use super::reads::Reads;
-use super::requests::{Caller, Reply, Unfit};
+use super::requests::{Caller, Reply};
 use super::transfer::Transfer;
 use super::wall_clock::WallClockWatch;
 use super::{Mode, State};
@@ -204,8 +204,7 @@ impl Context<'_> {
         }
     }
 
-    /// Removes the first commands while the state has no room for them. Their senders learn the reason when they repeat them, unless
-    /// the verdict is the [exact](super::trial) one.
+    /// Removes the first commands while they would grow the state. Their senders learn the reason when they repeat them.
     #[cold]
     fn refuse_growth<S: State>(&mut self, replica: &Replica<Encoded<S>>) {
         loop {
@@ -216,34 +215,12 @@ impl Context<'_> {
             else {
                 return;
             };
-            if sequence <= replica.last_sequence(client) {
+            let is_repeated = sequence <= replica.last_sequence(client);
+            if is_repeated || self.room_for_normal(replica, client, &bytes) == Room::Enough {
                 return;
             }
-            match self.room_for_normal(replica, client, &bytes) {
-                Room::Enough => return,
-                Room::Lacking if replica.state().tries_all() && !replica.overflows() => {
-                    if !self.reject_first() {
-                        return;
-                    }
-                }
-                Room::Lacking | Room::Unknown => self.send_back(1),
-            }
+            self.send_back(1);
         }
-    }
-
-    /// Refuses the first command for good. Returns whether it has left the queue: a proposal stays without its command, to use its number.
-    fn reject_first(&mut self) -> bool {
-        let Some(&(to, ..)) = self.waiting.callers.first() else { return false };
-        if to == Caller::PROPOSER {
-            if let Some(Request::Command { command, .. }) = self.waiting.held.first_mut() {
-                *command = Command::NOTHING;
-            }
-            return false;
-        }
-        self.answer(to, encoding!(Reply::Rejected, Unfit::Grows));
-        self.waiting.held.drop_front(1);
-        self.waiting.forget_first(1);
-        true
     }
 
     fn send_back(&mut self, count: usize) {
@@ -269,10 +246,7 @@ impl Context<'_> {
 
     fn submit_held(&mut self, mode: &mut impl Mode) -> bool {
         self.refuse_overdue();
-        let awaits_ceiling = mode.replica().state().tries_all()
-            && mode.replica().raft().leads()
-            && mode.expects_rules();
-        let mut most = if awaits_ceiling { 0 } else { self.room_in_reserve(mode.replica()) };
+        let mut most = self.room_in_reserve(mode.replica());
         if most > 0 && self.must_check_again(mode.replica()) {
             self.refuse_growth(mode.replica());
         }
@@ -280,7 +254,7 @@ impl Context<'_> {
             || self.waiting.room().min(most) == 0
             || (self.journal.is_syncing() && mode.replica().raft().leads())
         {
-            self.announce_delay(awaits_ceiling);
+            self.announce_delay(mode.replica().awaits_ceiling());
             return false;
         }
         let mut held = core::mem::take(&mut self.waiting.held);

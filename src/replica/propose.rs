@@ -78,7 +78,7 @@ impl<S: StateMachine> Replica<S> {
         let Some((_, command)) = self.state.due().filter(|_| is_due) else { return Ok(()) };
         // If the command cannot be proposed now, it is tried again a heartbeat later.
         self.due_retry_at = now.mono.after(self.raft.config().heartbeat);
-        if has_changed || self.spares_log() || !self.has_room_for_due(now) {
+        if has_changed || self.spares_log() || self.awaits_ceiling() {
             Ok(())
         } else {
             self.propose(now, &Body::Due(command), out)

@@ -334,6 +334,11 @@ impl<R: Codec> Sessions<R> {
         self.table.len()
     }
 
+    /// Whether any of them has had a command.
+    pub(super) fn has_commands(&self) -> bool {
+        self.table.iter().any(|it| it.1.sequence > 0)
+    }
+
     pub(super) fn clients(&self) -> impl Iterator<Item = ClientId> {
         self.table.iter().map(|it| *it.0)
     }

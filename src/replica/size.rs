@@ -9,7 +9,7 @@
 //! 4. No command can remove the responses in sessions, so those have [an allowance](super::responses) of their own.
 //! 5. Sessions open and nodes join while the state is too large. So a board also keeps the room for those that may still come.
 //!
-//! One command can still pass the whole reserve. A group of `Member`s with boards refuses or undoes such a command. Any other state
+//! One command can still pass the whole reserve. A group of `Member`s with boards undoes such a command, once it has a ceiling. Any other state
 //! then [overflows](Replica::overflows), and the rest of the log is kept for commands that shrink it. If the log fills up first, a program with
 //! room for longer snapshots lets the group go on.
 //!
@@ -19,13 +19,12 @@
 //! - *A reserve of a few times the configured limit.* Many clients at once pass it, and each election then uses up some of the log.
 
 use super::{Output, Replica};
-use crate::codec::Count;
 use crate::event::Event;
-use crate::id::{ClientId, EntryId, Index};
+use crate::id::Index;
 use crate::limits::{IS_INLINE, LONGEST_SNAPSHOT};
 use crate::machine::Outbox;
-use crate::state_machine::{Position, StateMachine};
-use crate::time::{Instant, Now};
+use crate::state_machine::StateMachine;
+use crate::time::Instant;
 use core::hash::{Hash, Hasher};
 use core::num::NonZeroU32;
 
@@ -59,6 +58,8 @@ pub(super) struct Size {
     level: Level,
     /// Whether the host was last told that the state is too large.
     is_reported: bool,
+    /// Whether commands wait until the group has a ceiling.
+    awaits_ceiling: bool,
     /// By how many bytes commands could have made a snapshot longer.
     room: u32,
     /// The state is measured again when this entry is applied, but not before that time.
@@ -76,6 +77,7 @@ impl Size {
         reserved: None,
         level: Level::Low,
         is_reported: false,
+        awaits_ceiling: false,
         room: 0,
         next: NEVER,
         not_before: Instant::ORIGIN,
@@ -144,46 +146,9 @@ impl<S: StateMachine> Replica<S> {
         limits.snapshot.saturating_sub(sessions).saturating_sub(members)
     }
 
-    /// By how many bytes commands may still make a snapshot longer.
-    pub(crate) const fn room_in_snapshot(&self) -> usize {
-        self.size.room as usize
-    }
-
     /// Whether a snapshot has room for so many bytes more.
-    pub(crate) const fn has_room_for(&self, bytes: usize) -> bool {
-        bytes <= self.room_in_snapshot()
-    }
-
-    /// The bytes of a client's last response, which its next one replaces.
-    pub(crate) fn bytes_of_response(&self, client: ClientId) -> usize {
-        self.sessions.get(client).and_then(|it| it.response.as_ref()).map_or(0, Count::of)
-    }
-
-    /// Whether a due command may enter the log now. One for which the state has no room counts as [too large](Self::is_too_large).
-    #[inline(always)]
-    pub(super) fn has_room_for_due(&mut self, now: Now) -> bool {
-        if !IS_INLINE {
-            return true;
-        }
-        let last = self.raft.log().last().index;
-        let entry = EntryId::new(self.raft.term(), last.next());
-        let at = Position { entry, stamp: self.timestamps.next(&self.clock, now) };
-        let room = if self.overflows() { usize::MAX } else { self.room_in_snapshot() };
-        if self.state.admits_due(at, (self.applied.entry.index == last).then_some(room)) {
-            return true;
-        }
-        if self.state.waits_for_room() {
-            self.size.forget();
-        } else if self.applied.entry.index < last {
-            self.last_own_entry = last;
-            self.due_retry_at = Instant::ORIGIN;
-        }
-        false
-    }
-
-    /// Whether a due command has waited for the log to be applied, and goes next. Clients would otherwise keep it waiting.
-    pub(crate) fn is_due_next(&self, now: Instant) -> bool {
-        self.due_retry_at == Instant::ORIGIN && self.due_at.is_some_and(|at| at <= now)
+    pub(crate) fn has_room_for(&self, bytes: usize) -> bool {
+        bytes <= self.size.room as usize
     }
 
     /// The bytes of a snapshot that are above the limit in any case.
@@ -214,6 +179,21 @@ impl<S: StateMachine> Replica<S> {
         let most = self.most_for_commands().saturating_add(self.sessions.bytes_of_responses());
         !self.is_too_large()
             || self.snapshot_size().is_some_and(|it| it.saturating_add(more) <= most)
+    }
+
+    /// Whether no client has had a command applied. A full table of sessions may have evicted such a client.
+    pub(crate) fn is_unused(&self) -> bool {
+        !self.sessions.has_commands() && self.sessions.len() < self.raft.config().limits.sessions
+    }
+
+    /// Whether commands wait until the group has a ceiling. The replica holds back only those that are due, and its member the others.
+    #[inline]
+    pub(crate) const fn awaits_ceiling(&self) -> bool {
+        IS_INLINE && self.size.awaits_ceiling
+    }
+
+    pub(crate) const fn await_ceiling(&mut self, awaits: bool) {
+        self.size.awaits_ceiling = awaits;
     }
 
     /// Whether the rest of the log is kept for commands that shrink the state.

@@ -1,7 +1,7 @@
 //! How the members of a group agree to raise its [`Edition`]. `Member` and every kind of server use this machine.
 //!
 //! 1. While its program knows more than the state has, a member asks all others what they know. A member that does not answer holds
-//!    the group back.
+//!    the group back, except in a [new group of boards](founders).
 //! 2. A member that has heard from all in two rounds in a row sends a *decree* with the most that all know.
 //! 3. In a Raft group the leader appends the command that raises the edition, once it has a decree. Where members may lie, the
 //!    command is a request that is valid only with the signed decrees of `f + 1` members. One of them is correct, so no
@@ -14,6 +14,7 @@
 //! - *Decrees as separate requests to the council.* One liar could put its decree into the order while a correct member still runs a
 //!   program that cannot read it.
 
+mod founders;
 #[cfg(test)]
 mod tests;
 
@@ -22,9 +23,10 @@ pub use super::edition::{Edition, NO_CEILING, Numbers, ceiling_in};
 use super::{Policy, RulesNumber};
 use crate::bounded::{List, Map};
 use crate::id::{Members, Slot};
-use crate::limits::MOST;
+use crate::limits::{IS_INLINE, MOST};
 use crate::quorum;
 use crate::time::{Instant, Span};
+use founders::Founders;
 
 /// For so many rounds without an answer of some member, a raise is still expected.
 const PATIENCE: u32 = 3;
@@ -196,10 +198,11 @@ pub struct Agreement<P> {
     held_for: u32,
     /// In how many rounds a higher version was expected.
     expected_for: u32,
-    /// How many rounds have ended since a member was heard for the first time.
-    rounds: u32,
     /// The members that have sent anything.
     heard: Members,
+    founders: Founders,
+    /// Whether a quorum may decide the first raise.
+    is_new: bool,
 }
 
 impl<P: Clone> Agreement<P> {
@@ -219,8 +222,9 @@ impl<P: Clone> Agreement<P> {
             held_by: HeldBy::default(),
             held_for: 0,
             expected_for: 0,
-            rounds: 0,
             heard: Members::NONE,
+            founders: Founders::default(),
+            is_new: false,
         }
     }
 
@@ -284,6 +288,25 @@ impl<P: Clone> Agreement<P> {
         self.lacks_room = !has_room;
     }
 
+    /// Says whether this is a [new group of boards](founders), which has applied no command.
+    #[inline]
+    pub(crate) const fn note_new(&mut self, is_new: bool) {
+        self.is_new = is_new;
+    }
+
+    /// Notes any frame of a member. Only boards need that.
+    #[inline]
+    pub(crate) const fn note_running(&mut self, from: Slot) {
+        if IS_INLINE {
+            self.founders.note_running(from);
+        }
+    }
+
+    /// Whether the commands of a new group of boards should wait for the raise of its rules.
+    pub(crate) fn is_awaited(&self) -> bool {
+        self.knows().rules > self.edition.rules && self.founders.are_awaited()
+    }
+
     fn waits_for_room(&self) -> bool {
         self.lacks_room && self.policy != Policy::Force
     }
@@ -322,9 +345,13 @@ impl<P: Clone> Agreement<P> {
             // The members of a new group may start one by one.
             self.heard = self.heard.with(from);
             self.held_for = 0;
-            self.rounds = 0;
         }
         let own = self.knows();
+        if IS_INLINE {
+            // A member asks or decrees only if it wants more than the group has.
+            let objects = matches!(&message, Message::Answer { knows, .. } if knows.rules < own.rules.number());
+            self.founders.note_word(from, !objects);
+        }
         match (message, &mut self.round) {
             (Message::Question { round }, _) => {
                 return Some(Message::Answer { round, knows: own.into() });
@@ -407,7 +434,7 @@ impl<P: Clone> Agreement<P> {
             version: others(&|it| it.version > group.edition.version),
             state_limit: others(&|it| it.state_limit > group.edition.state_limit),
         };
-        self.rounds = self.rounds.saturating_add(1);
+        self.founders.end_round(answers.len(), group.quorum);
         // Without a quorum no command waits for the raise.
         let counts = answers.len() >= group.quorum && self.held_for < PATIENCE;
         self.expected_for = self.expected_for.saturating_add(counts.into());
@@ -418,15 +445,8 @@ impl<P: Clone> Agreement<P> {
         };
     }
 
-    /// This member's decree, once in a round, if the answers allow a higher edition.
-    fn decree(
-        &mut self,
-        now: Instant,
-        group: &Group,
-        sign: &dyn Fn(Edition) -> P,
-    ) -> Option<Message<P>> {
-        let waits = self.waits_for_room();
-        let round = self.round.as_mut().filter(|it| !it.has_decreed && !waits)?;
+    /// What all members have answered, or a quorum if the raise is forced.
+    fn agreed(&self, round: &Round, group: &Group) -> Option<Edition> {
         let (asked, needed) = match self.policy {
             Policy::Force => (group.voters, group.quorum),
             _ => (group.members, group.members.len()),
@@ -434,18 +454,46 @@ impl<P: Clone> Agreement<P> {
         let state_limit =
             round.known_by(asked, needed, |it| it.state_limit)?.min(self.most.state_limit);
         let raises_limit = state_limit > group.edition.state_limit;
-        let liars = if self.has_liars { quorum::liars(group.members.len()) } else { 0 };
-        let agreed = Edition {
+        Some(Edition {
             rules: round.known_by(asked, needed, |it| it.rules)?,
             version: round.known_by(asked, needed, |it| it.version)?.min(self.most.version),
             state_limit,
             ceiling: match self.around_state {
                 Some(around) if raises_limit => ceiling_in(state_limit, around),
                 Some(_) => group.edition.ceiling,
-                None => round.ceiling(group, liars, raises_limit)?,
+                None => round.ceiling(group, self.liars(group), raises_limit)?,
             },
-        };
+        })
+    }
+
+    /// The rules and the ceiling of a [new group of boards](founders) with a silent founder. The version and the limit wait for that founder.
+    fn agreed_in_new_group(&self, round: &Round, group: &Group) -> Option<Edition> {
+        if !(IS_INLINE && self.is_new && self.founders.may_go_ahead()) {
+            return None;
+        }
+        Some(Edition {
+            rules: round.known_by(group.voters, group.quorum, |it| it.rules)?,
+            ceiling: round.ceiling(group, self.liars(group), false)?,
+            ..group.edition
+        })
+    }
+
+    const fn liars(&self, group: &Group) -> usize {
+        if self.has_liars { quorum::liars(group.members.len()) } else { 0 }
+    }
+
+    /// This member's decree, once in a round, if the answers allow a higher edition.
+    fn decree(
+        &mut self,
+        now: Instant,
+        group: &Group,
+        sign: &dyn Fn(Edition) -> P,
+    ) -> Option<Message<P>> {
+        let round = self.round.as_ref().filter(|it| !it.has_decreed && !self.waits_for_room())?;
+        let agreed =
+            self.agreed(round, group).or_else(|| self.agreed_in_new_group(round, group))?;
         let to = Some(agreed.join(group.edition)).filter(|it| it.exceeds(group.edition))?;
+        let round = self.round.as_mut()?;
         round.has_decreed = true;
         let signed = self.decrees.get(&self.me).filter(|it| it.to == to);
         let proof = signed.map_or_else(|| sign(to), |it| it.proof.clone());
@@ -480,15 +528,6 @@ impl<P: Clone> Agreement<P> {
     #[must_use]
     pub fn expects_soon(&self, version: u32) -> bool {
         self.expects_more_than(version) && self.expected_for < LONGEST_WAIT
-    }
-
-    /// Whether the rules number is about to rise, as far as this member knows, and has not been so for too long.
-    #[must_use]
-    pub fn expects_rules(&self) -> bool {
-        // The answer of a member that was heard may only be lost.
-        let unheard = self.held_by.rules.minus(self.heard);
-        let most = if unheard.is_empty() { LONGEST_WAIT } else { PATIENCE };
-        self.knows().rules > self.edition.rules && self.rounds < most
     }
 
     /// What to show to operators while the state has this edition.

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 /// What a wrapper keeps from the user's state, each with its reason.
-const KEPT: [(&str, &str); 16] = [
+const KEPT: [(&str, &str); 15] = [
     // It has the bytes of a command, so it needs no estimate.
     ("Encoded", "weight"),
     // It has a number for a state without one, and sets that of the state.
@@ -19,7 +19,6 @@ const KEPT: [(&str, &str); 16] = [
     ("*", "raised_limit"),
     ("*", "room_below_ceiling"),
     ("*", "waits_for_room"),
-    ("*", "admits_due"),
     // It is hidden. Only the charter of a `Member` has it, and nothing wraps that.
     ("*", "council_epoch"),
     // A `Member` asks the user's state itself. The other two run only in servers, which ask `Service::answer`.

@@ -16,7 +16,7 @@ use crate::id::{ClientId, Digest, EntryId, Index, Slot};
 use crate::limits::{IS_INLINE, MOST, by_backend};
 use crate::member::buffers::Encoding;
 use crate::member::encoded::Command;
-use crate::member::growth::{Room, checks_room};
+use crate::member::growth::Room;
 use crate::member::mode::{Context, Drive};
 use crate::member::paths::{SHARED, tree_of, write_path};
 use crate::member::requests::{
@@ -254,32 +254,20 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         let replica = self.group.replica();
         let client = it.request.client;
         let Work::Command(decree) = &it.request.work else { return Room::Enough };
-        if !checks_room(replica) || self.council.has_request(&it.signed) {
+        let is_short = replica.is_too_large() || replica.awaits_ceiling();
+        if !is_short || self.council.has_request(&it.signed) {
             return Room::Enough;
         }
         match decree.critical_commands() {
+            [_, ..] if replica.awaits_ceiling() => Room::Unknown,
             [Command::Whole(_)] if client == OPERATOR && IS_INLINE && replica.overflows() => {
                 Room::Lacking
             }
             [Command::Whole(bytes)] if client != OPERATOR => {
-                if replica.state().tries_all() && self.agreement.expects_rules() {
-                    return Room::Unknown;
-                }
-                let term = self.group.opening().term();
-                cx.room_for(replica, (client, term), bytes, self.is_next(client))
+                cx.room_for(replica, (client, self.group.opening().term()), bytes)
             }
             _ => Room::Enough,
         }
-    }
-
-    /// Whether this member knows of no command that would be applied before the next one of this client.
-    fn is_next(&self, client: ClientId) -> bool {
-        let replica = self.group.replica();
-        let waits = |it: &ClientId| *it != client && self.council.waiting_request(*it).is_some();
-        replica.applied().entry.index == replica.raft().log().last().index
-            && !self.group.is_between_epochs()
-            && !self.constitution().charter().is_closing()
-            && !self.host.callers.all.iter().any(|it| waits(it.0))
     }
 
     pub(super) fn check_request(

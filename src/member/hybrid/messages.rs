@@ -201,6 +201,9 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         let ring = &self.host.ring;
         let in_council =
             slot_among(&ring.nodes, node).filter(|it| ring.bounds.members.contains(*it));
+        if let Some(from) = in_council {
+            self.agreement.note_running(from);
+        }
         match (
             Topic::decode(&mut bytes)?,
             in_council,

@@ -460,10 +460,6 @@ impl<S: State, K: Keys> Drive<S, K> for Hybrid<S, K> {
         self.agreement.expects_soon(self.replica().state().edition().version)
     }
 
-    fn expects_rules(&self) -> bool {
-        self.agreement.expects_rules()
-    }
-
     fn room(&self) -> usize {
         if self.group.is_between_epochs() {
             0

@@ -13,7 +13,7 @@ use crate::group::{Decree, OPERATOR};
 use crate::id::{Digest, Members, Slot};
 use crate::limits::MOST;
 use crate::member::buffers::bytes_of;
-use crate::member::ceiling::has_room_for_raise;
+use crate::member::ceiling;
 use crate::member::encoded::{Command, Encoded};
 use crate::member::keys::hash;
 use crate::member::mode::Context;
@@ -143,8 +143,10 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             round: cx.own.config.timeout,
         };
         let sign = |to| ring.keys.sign(ring.name_of_raise(to).bytes());
-        self.agreement.note_room(has_room_for_raise(self.group.replica()));
-        let settled = self.agreement.settle(cx.now.mono, group, &sign);
+        // A member that starts asks all others for their testimony.
+        let settled = ceiling::settle(&mut self.agreement, self.group.replica_mut(), true, |it| {
+            it.settle(cx.now.mono, group, &sign)
+        });
         cx.report_rules(settled.risen);
         settled.messages.iter().for_each(|it| self.send_upgrade(members, it, cx));
 

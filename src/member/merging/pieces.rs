@@ -91,19 +91,13 @@ impl Pieces {
         session: &mut Session,
         cx: &mut Context<'_>,
     ) -> bool {
+        if mode.replica().awaits_ceiling() {
+            return true;
+        }
         while mode.room() > 0 && mode.replica().raft().term() == self.term {
             let (request, next) = match self.next {
                 Next::Open(offset) => (session.open(), Next::Piece(offset)),
                 Next::Piece(offset) => {
-                    let replica = mode.replica();
-                    if replica.state().tries_all() {
-                        if cx.room_in_reserve(replica) == 0 {
-                            break;
-                        }
-                        if !cx.has_room_for_merge(replica, session.client(), &self.whole) {
-                            return false;
-                        }
-                    }
                     let end = offset.saturating_add(cx.own.config.longest_command());
                     let Some(piece) = self.piece(offset, end) else { return false };
                     let index = mode.replica().raft().log().last().index.plus(1);

@@ -8,7 +8,6 @@ use crate::id::{ClientId, EntryId, Index, Slot, Term};
 use crate::member::ceiling::Effect;
 use crate::member::client::{Outcome, Refusal};
 use crate::member::encoded::{Encoded, SharedCommand};
-use crate::member::growth::checks_room;
 use crate::member::mode::{Context, Own, ResponseOf};
 use crate::member::{Mode, Output, State, Status};
 use crate::pace::Retry;
@@ -320,7 +319,9 @@ impl Proposer {
             };
             let outcome = match core::mem::replace(response, Effect::Skipped) {
                 Effect::Done(response) => Outcome::Done(response),
-                Effect::Skipped if !checks_room(replica) => Outcome::Refused(Refusal::Unavailable),
+                Effect::Skipped if !replica.is_too_large() => {
+                    Outcome::Refused(Refusal::Unavailable)
+                }
                 Effect::Skipped | Effect::Undone => Outcome::Refused(Refusal::StateTooLarge),
             };
             // The session will never apply a lower number.

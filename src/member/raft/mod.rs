@@ -306,6 +306,7 @@ impl<S: State> Raft<S> {
         rest: &'a [u8],
         cx: &mut Context<'_>,
     ) -> Result<ForMerging<'a>, Malformed> {
+        self.agreement.note_running(from);
         match *content {
             _ if self.phase != Phase::Running => {}
             Content::Merging => return Ok(Some((from, rest))),
@@ -539,9 +540,5 @@ impl<S: State> Drive<S, NoKeys> for Raft<S> {
 
     fn expects_version(&self) -> bool {
         self.agreement.expects_soon(self.replica().state().edition().version)
-    }
-
-    fn expects_rules(&self) -> bool {
-        self.agreement.expects_rules()
     }
 }

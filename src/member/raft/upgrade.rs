@@ -5,7 +5,7 @@ use super::messages::UPGRADE;
 use crate::codec::{Malformed, decode_all};
 use crate::id::{ClientId, Members, Slot};
 use crate::member::State;
-use crate::member::ceiling::has_room_for_raise;
+use crate::member::ceiling;
 use crate::member::encoded::Command;
 use crate::member::mode::Context;
 use crate::quorum::majority;
@@ -41,8 +41,10 @@ impl<S: State> Raft<S> {
             quorum: majority::size(voters.len()),
             round: cx.own.config.timeout,
         };
-        self.agreement.note_room(has_room_for_raise(&self.replica));
-        let settled = self.agreement.settle(cx.now.mono, group, &|_| ());
+        let leads = raft.leads();
+        let settled = ceiling::settle(&mut self.agreement, &mut self.replica, leads, |it| {
+            it.settle(cx.now.mono, group, &|_| ())
+        });
         cx.report_rules(settled.risen);
         for message in settled.messages.iter() {
             others.iter().for_each(|to| self.send(to, UPGRADE, encoding!(message), cx));
