@@ -4,12 +4,14 @@
 #![cfg(not(feature = "alloc"))]
 
 use quorate::__private::agreement::{Agreement, Edition, Group, Message, NO_CEILING, Numbers};
-use quorate::__private::sandbox::{CLIENTS, Disk, Note, Sandbox, SandboxKeys, TestKeys};
+use quorate::__private::sandbox::{
+    CLIENTS, Disk, Note, Route, Sandbox, SandboxKeys, Tamper, TestKeys,
+};
 use quorate::codec::{Codec, Malformed, NoRoom, Sink};
 use quorate::crdt::{Delta, Document};
 use quorate::group::Mergeable;
 use quorate::hlc::Stamp;
-use quorate::id::{Members, NodeId, Slot};
+use quorate::id::{Index, Members, NodeId, Slot};
 use quorate::limits::{BOARD, Limits, QUERIES};
 use quorate::member::client::{Input, Outcome, Refusal, Request};
 use quorate::member::{Config, Hybrid, Keys, Merging, Mode, Output, Raft};
@@ -956,4 +958,255 @@ fn upgrade_without_a_member<M: Board>() {
 fn a_group_that_has_had_a_command_waits_for_a_silent_member() {
     on_a_large_stack(upgrade_without_a_member::<R>);
     on_a_large_stack(upgrade_without_a_member::<H>);
+}
+
+/// The client may get no answer, but no member must apply its command.
+#[track_caller]
+fn assert_is_not_overfilled<M: Board>(group: &mut Sandbox<M>, case: u64) {
+    ask(group, OVERFILL);
+    assert!(group.members().all(|it| it.state().padding == 0), "overfilled in case {case}");
+}
+
+/// The founder has sent its first frames, but no message of the agreement.
+#[test]
+fn a_new_hybrid_group_gets_its_ceiling_without_a_founder_that_crashes_at_once() {
+    on_a_large_stack(|| {
+        for after in [5, 10, 20, 50] {
+            let group = &mut founding::<H>(empty(), 0);
+            group.run(Span::millis(after));
+            group.crash(3);
+            assert_is_not_overfilled(group, after);
+        }
+    });
+}
+
+#[test]
+fn a_new_hybrid_group_gets_its_ceiling_without_a_founder_that_hears_nothing() {
+    on_a_large_stack(|| {
+        let group = &mut founding::<H>(empty(), 1);
+        group.cuts.extend((0..3).map(|from| Route::Frame(from, 3)));
+        assert_is_not_overfilled(group, 0);
+    });
+}
+
+/// The leader has heard the founder, but its answer was lost.
+#[test]
+fn a_new_raft_group_gets_its_ceiling_without_a_founder_that_crashes_after_a_lost_frame() {
+    on_a_large_stack(|| {
+        let config = Sandbox::<R>::config(3).with_limits(Limits { members: 5, ..BOARD });
+        for after in (500..700).step_by(20) {
+            let group = &mut Sandbox::<R>::new(&config, empty(), 0).unwrap();
+            group.faults.lost = 100;
+            group.run(Span::millis(after));
+            group.crash(0);
+            assert_is_not_overfilled(group, after);
+        }
+    });
+}
+
+/// Neither half has a quorum. All founders run and reach each other when the client asks.
+#[test]
+fn the_commands_of_a_new_hybrid_group_still_wait_after_a_partition() {
+    on_a_large_stack(|| {
+        for after in 0..12 {
+            let group = &mut founding::<H>(empty(), 1);
+            group.run(Span::millis(after));
+            (0..2).for_each(|at| group.hosts[at].sides = 2);
+            group.run(Span::secs(10));
+            (0..2).for_each(|at| group.hosts[at].sides = 1);
+            assert_is_not_overfilled(group, after);
+        }
+    });
+}
+
+/// All founders answer each other, but the council can order nothing for a while.
+#[test]
+fn the_commands_of_a_new_hybrid_group_still_wait_after_two_disks_have_hung() {
+    on_a_large_stack(|| {
+        for after in (50..=150).step_by(20) {
+            let group = &mut founding::<H>(empty(), 1);
+            group.run(Span::millis(after));
+            (0..2).for_each(|at| group.hosts[at].hangs = true);
+            group.run(Span::secs(10));
+            (0..2).for_each(|at| group.hosts[at].hangs = false);
+            assert_is_not_overfilled(group, after);
+        }
+    });
+}
+
+/// The first state leaves no room for the fields of the second version, so the raise waits for a command that shrinks it.
+fn shrink_a_large_first_state<M: Board>() {
+    RELEASE.set(2);
+    let config = Sandbox::<M>::config(4).with_limits(Limits { members: 4, ..BOARD });
+    let found = |padding| Sandbox::<M>::new(&config, Store { padding, ..empty() }, 1).ok();
+    let group = &mut (0..SNAPSHOT).rev().find_map(found).unwrap();
+    assert_eq!(ask(group, Command::Resize(0)), DONE);
+}
+
+#[test]
+fn the_commands_of_a_new_raft_group_do_not_wait_for_a_raise_without_room() {
+    on_a_large_stack(shrink_a_large_first_state::<R>);
+}
+
+#[test]
+fn the_commands_of_a_new_hybrid_group_do_not_wait_for_a_raise_without_room() {
+    on_a_large_stack(shrink_a_large_first_state::<H>);
+}
+
+/// Drops a member's messages of the agreement, because a program with rules 7 sends none.
+struct OlderProgram;
+
+impl Tamper for OlderProgram {
+    fn hear(&mut self, _: quorate::member::Input<'_>) -> Vec<Output> {
+        Vec::new()
+    }
+
+    fn replace(&mut self, output: Output) -> Vec<Output> {
+        let Output::Send { bytes, .. } = &output else { return vec![output] };
+        let mut of_raft = Vec::new();
+        (3_u8, NodeId::ZERO, Index::new(u64::MAX)).encode(&mut of_raft).unwrap();
+        let has = |mark: &[u8]| bytes.windows(mark.len()).any(|it| it == mark);
+        let is_agreement = has(&of_raft) || has(b"quorate: which rules do you know");
+        if is_agreement { Vec::new() } else { vec![output] }
+    }
+}
+
+fn start_older<M: Board>(group: &mut Sandbox<M>, at: usize) {
+    let config = group.config.clone();
+    group.config = config.clone().with_upgrades(Policy::Keep);
+    group.start(at).unwrap();
+    group.hosts[at].liar = Some(Box::new(OlderProgram));
+    group.config = config;
+}
+
+fn start_newer<M: Board>(group: &mut Sandbox<M>, at: usize) {
+    group.hosts[at].liar = None;
+    group.start(at).unwrap();
+}
+
+fn has_first_rules<M: Board>(group: &Sandbox<M>) -> bool {
+    group.members().all(|it| it.rules_number() < RulesNumber::NEWEST)
+}
+
+/// The group has had no command when all but one of its members get this program.
+fn upgrade_all_but_one<M: Board>() {
+    for older in 0..4 {
+        let group = &mut founding::<M>(empty(), 1);
+        (0..4).for_each(|at| start_older(group, at));
+        for at in (0..4).filter(|it| *it != older) {
+            group.run(Span::secs(2));
+            start_newer(group, at);
+        }
+        assert_eq!(ask(group, Command::Read), Outcome::Done(false));
+        assert!(has_first_rules(group), "member {older} is left out");
+    }
+}
+
+#[test]
+fn a_running_founder_with_an_older_program_holds_back_the_raise_and_no_command() {
+    on_a_large_stack(upgrade_all_but_one::<R>);
+    on_a_large_stack(upgrade_all_but_one::<H>);
+}
+
+/// One founder returns to the older program before the last one is upgraded. So one with rules 7 runs at all times.
+fn return_to_the_older_program<M: Board>() {
+    let group = &mut founding::<M>(empty(), 1);
+    start_older(group, 2);
+    group.run(Span::secs(3));
+    start_older(group, 3);
+    group.run(Span::secs(3));
+    assert!(has_first_rules(group));
+    start_newer(group, 2);
+    group.run(Span::secs(5));
+    assert!(has_first_rules(group), "a running member is left out");
+}
+
+#[test]
+fn a_raft_founder_that_returns_to_an_older_program_holds_back_the_raise() {
+    on_a_large_stack(return_to_the_older_program::<R>);
+}
+
+#[test]
+fn a_hybrid_founder_that_returns_to_an_older_program_holds_back_the_raise() {
+    on_a_large_stack(return_to_the_older_program::<H>);
+}
+
+/// One founder has the older program, and two more return to it. Only the last one asks for the raise.
+fn return_with_a_majority<M: Board>() {
+    for newer in 0..4 {
+        let group = &mut founding::<M>(empty(), 1);
+        let older = (newer + 1) % 4;
+        start_older(group, older);
+        group.run(Span::millis(700));
+        for at in (0..4).filter(|it| ![newer, older].contains(it)) {
+            start_older(group, at);
+            group.run(Span::millis(100));
+        }
+        group.run(Span::secs(60));
+        assert_eq!(ask(group, Command::Resize(1)), DONE, "member {newer} has this program");
+    }
+}
+
+#[test]
+fn a_new_raft_group_takes_commands_after_most_founders_return_to_an_older_program() {
+    on_a_large_stack(return_with_a_majority::<R>);
+}
+
+#[test]
+fn a_new_hybrid_group_takes_commands_after_most_founders_return_to_an_older_program() {
+    on_a_large_stack(return_with_a_majority::<H>);
+}
+
+/// The older founder runs all the time. For one second at the founding, its frames do not reach one other founder.
+#[test]
+fn a_raft_founder_with_an_older_program_holds_back_the_raise_while_one_link_is_down() {
+    on_a_large_stack(|| {
+        for after in (0..600).step_by(50) {
+            for to in 0..3 {
+                let group = &mut founding::<R>(empty(), 1);
+                start_older(group, 3);
+                group.run(Span::millis(after));
+                group.cuts.insert(Route::Frame(3, to));
+                group.run(Span::secs(1));
+                group.cuts.clear();
+                group.run(Span::secs(3));
+                assert!(has_first_rules(group), "the link to {to} was cut after {after} ms");
+            }
+        }
+    });
+}
+
+fn upgrade_after_a_due_command<M: Board>() {
+    let config = Sandbox::<M>::config(4).with_limits(Limits { members: 4, ..BOARD });
+    let first = config.clone().with_upgrades(Policy::Keep);
+    let group = &mut Sandbox::<M>::new(&first, Store { task: 5, ..empty() }, 1).unwrap();
+    group.run(Span::secs(2));
+    assert!(group.members().all(|it| it.state().padding == 5));
+    group.config = config;
+    group.crash(3);
+    (0..3).for_each(|at| group.start(at).unwrap());
+    group.run(Span::secs(5));
+    assert!(has_first_rules(group), "the silent member is left out");
+}
+
+#[test]
+fn a_group_that_has_had_only_a_due_command_waits_for_a_silent_member() {
+    on_a_large_stack(upgrade_after_a_due_command::<R>);
+    on_a_large_stack(upgrade_after_a_due_command::<H>);
+}
+
+fn keep_the_version_without_a_founder<M: Board>(after: Span) {
+    RELEASE.set(2);
+    let group = &mut founding::<M>(empty(), 1);
+    group.run(after);
+    group.crash(3);
+    group.run(Span::secs(5));
+    assert!(has_newest_rules(group));
+    assert!(group.members().all(|it| it.group_version() == 1));
+}
+
+#[test]
+fn the_version_of_a_new_group_waits_for_a_silent_founder() {
+    on_a_large_stack(|| keep_the_version_without_a_founder::<R>(Span::millis(200)));
+    on_a_large_stack(|| keep_the_version_without_a_founder::<H>(Span::ZERO));
 }
