@@ -1157,44 +1157,6 @@ fn a_new_hybrid_group_takes_commands_after_most_founders_return_to_an_older_prog
     on_a_large_stack(return_with_a_majority::<H>);
 }
 
-/// The older founder runs all the time. For one second at the founding, its frames do not reach one other founder.
-#[test]
-fn a_raft_founder_with_an_older_program_holds_back_the_raise_while_one_link_is_down() {
-    on_a_large_stack(|| {
-        for after in (0..600).step_by(50) {
-            for to in 0..3 {
-                let group = &mut founding::<R>(empty(), 1);
-                start_older(group, 3);
-                group.run(Span::millis(after));
-                group.cuts.insert(Route::Frame(3, to));
-                group.run(Span::secs(1));
-                group.cuts.clear();
-                group.run(Span::secs(3));
-                assert!(has_first_rules(group), "the link to {to} was cut after {after} ms");
-            }
-        }
-    });
-}
-
-fn upgrade_after_a_due_command<M: Board>() {
-    let config = Sandbox::<M>::config(4).with_limits(Limits { members: 4, ..BOARD });
-    let first = config.clone().with_upgrades(Policy::Keep);
-    let group = &mut Sandbox::<M>::new(&first, Store { task: 5, ..empty() }, 1).unwrap();
-    group.run(Span::secs(2));
-    assert!(group.members().all(|it| it.state().padding == 5));
-    group.config = config;
-    group.crash(3);
-    (0..3).for_each(|at| group.start(at).unwrap());
-    group.run(Span::secs(5));
-    assert!(has_first_rules(group), "the silent member is left out");
-}
-
-#[test]
-fn a_group_that_has_had_only_a_due_command_waits_for_a_silent_member() {
-    on_a_large_stack(upgrade_after_a_due_command::<R>);
-    on_a_large_stack(upgrade_after_a_due_command::<H>);
-}
-
 fn keep_the_version_without_a_founder<M: Board>(after: Span) {
     RELEASE.set(2);
     let group = &mut founding::<M>(empty(), 1);

@@ -126,34 +126,29 @@ fn bytes(count: usize) -> u32 {
     count.try_into().unwrap_or(u32::MAX)
 }
 
-/// Whether a board's state is known to have room for the first raise, which adds an edition and perhaps the fields of a new version. A member that has just started does
-/// not know that, because it has not applied its log yet.
-#[inline]
+/// Whether a board's state has room for the first raise, which adds an edition and perhaps the fields of a new version.
 fn has_room_for_raise<S: State>(replica: &Replica<Encoded<S>>) -> bool {
-    if !IS_INLINE || replica.state().has_ceiling() {
-        return true;
-    }
-    let is_current = replica.applied().entry.term == replica.raft().log().last().term;
     let raises_version = S::newest_version() > replica.state().edition().version;
     let for_version = if raises_version { LONGEST_SNAPSHOT / 16 } else { 0 };
-    is_current && replica.fits_without_responses(EDITION.saturating_add(for_version))
+    replica.fits_without_responses(EDITION.saturating_add(for_version))
 }
 
-/// Lets the agreement settle. In a [new group of boards](crate::rules::agreement), commands then wait for the ceiling. `hears_all` says
-/// whether every running member sends frames to this one.
+/// Lets the agreement settle, with what it must know of a board that has no ceiling. In a new group, commands then wait for the first raise.
 #[inline]
 pub(super) fn settle<S: State, P: Clone>(
     agreement: &mut Agreement<P>,
     replica: &mut Replica<Encoded<S>>,
-    hears_all: bool,
     settle: impl FnOnce(&mut Agreement<P>) -> Settled<P>,
 ) -> Settled<P> {
-    let is_new = IS_INLINE && !replica.state().has_ceiling() && replica.is_unused();
-    // Any group looks new to a member that has not applied its log.
-    let applied = replica.applied().entry.index;
-    let is_level = applied > Index::ZERO && applied == replica.raft().log().last().index;
-    agreement.note_room(has_room_for_raise(replica));
-    agreement.note_new(is_new && is_level && hears_all);
+    let needs_ceiling = IS_INLINE && !replica.state().has_ceiling();
+    let has_room = needs_ceiling && has_room_for_raise(replica);
+    let is_new = has_room && replica.is_unused();
+    // A member that has not applied its log knows neither of these.
+    let applied = replica.applied().entry;
+    let last = replica.raft().log().last();
+    agreement.note_room(!needs_ceiling || (has_room && applied.term == last.term));
+    let is_level = applied.index > Index::ZERO && applied.index == last.index;
+    agreement.note_first_leader(replica.raft().leader().filter(|_| is_new && is_level));
     let settled = settle(agreement);
     replica.await_ceiling(is_new && agreement.is_awaited());
     settled

@@ -26,7 +26,7 @@ use crate::id::{Members, Slot};
 use crate::limits::{IS_INLINE, MOST};
 use crate::quorum;
 use crate::time::{Instant, Span};
-use founders::Founders;
+use founders::{Founders, RoundEnd};
 
 /// For so many rounds without an answer of some member, a raise is still expected.
 const PATIENCE: u32 = 3;
@@ -201,8 +201,8 @@ pub struct Agreement<P> {
     /// The members that have sent anything.
     heard: Members,
     founders: Founders,
-    /// Whether a quorum may decide the first raise.
-    is_new: bool,
+    /// The leader, if this is a new group of boards.
+    first_leader: Option<Slot>,
 }
 
 impl<P: Clone> Agreement<P> {
@@ -224,7 +224,7 @@ impl<P: Clone> Agreement<P> {
             expected_for: 0,
             heard: Members::NONE,
             founders: Founders::default(),
-            is_new: false,
+            first_leader: None,
         }
     }
 
@@ -288,13 +288,13 @@ impl<P: Clone> Agreement<P> {
         self.lacks_room = !has_room;
     }
 
-    /// Says whether this is a [new group of boards](founders), which has applied no command.
+    /// Names the leader, if this is a [new group of boards](founders) that has applied no client's command.
     #[inline]
-    pub(crate) const fn note_new(&mut self, is_new: bool) {
-        self.is_new = is_new;
+    pub(crate) const fn note_first_leader(&mut self, leader: Option<Slot>) {
+        self.first_leader = leader;
     }
 
-    /// Notes any frame of a member. Only boards need that.
+    /// Notes that a member has sent a message of Raft. Only boards need that.
     #[inline]
     pub(crate) const fn note_running(&mut self, from: Slot) {
         if IS_INLINE {
@@ -434,7 +434,14 @@ impl<P: Clone> Agreement<P> {
             version: others(&|it| it.version > group.edition.version),
             state_limit: others(&|it| it.state_limit > group.edition.state_limit),
         };
-        self.founders.end_round(answers.len(), group.quorum);
+        if IS_INLINE {
+            let is_decreed = self.decreed_by(self.liars(group).saturating_add(1)).is_some();
+            let could_decree = self.first_leader.is_some() && answers.len() >= group.quorum;
+            self.founders.end_round(RoundEnd {
+                leads: self.first_leader == Some(self.me),
+                was_in_vain: could_decree && !is_decreed,
+            });
+        }
         // Without a quorum no command waits for the raise.
         let counts = answers.len() >= group.quorum && self.held_for < PATIENCE;
         self.expected_for = self.expected_for.saturating_add(counts.into());
@@ -468,14 +475,18 @@ impl<P: Clone> Agreement<P> {
 
     /// The rules and the ceiling of a [new group of boards](founders) with a silent founder. The version and the limit wait for that founder.
     fn agreed_in_new_group(&self, round: &Round, group: &Group) -> Option<Edition> {
-        if !(IS_INLINE && self.is_new && self.founders.may_go_ahead()) {
-            return None;
-        }
-        Some(Edition {
-            rules: round.known_by(group.voters, group.quorum, |it| it.rules)?,
-            ceiling: round.ceiling(group, self.liars(group), false)?,
-            ..group.edition
-        })
+        let leader = self.first_leader.filter(|_| IS_INLINE)?;
+        let rules = self.knows().rules;
+        let agreeing = round.answers.iter().filter(|it| it.1.rules >= rules);
+        let agreeing: Members = agreeing.map(|it| *it.0).collect();
+        let may_go_ahead = if leader == self.me {
+            self.founders.may_go_ahead(agreeing)
+        } else {
+            self.decrees.get(&leader).is_some()
+        };
+        let has_quorum = agreeing.shared(group.voters).len() >= group.quorum;
+        let ceiling = round.ceiling(group, self.liars(group), false)?;
+        (may_go_ahead && has_quorum).then_some(Edition { rules, ceiling, ..group.edition })
     }
 
     const fn liars(&self, group: &Group) -> usize {
@@ -502,17 +513,23 @@ impl<P: Clone> Agreement<P> {
         Some(Message::Decree { to: to.into(), proof })
     }
 
-    /// The highest edition that `needed` members have decreed. Returns it once in a round, so the host submits the command again if it
-    /// was lost. Call [`settle`](Self::settle) before.
-    pub fn take_raise(&mut self, needed: usize) -> Option<Raise<P>> {
-        let waits = self.waits_for_room();
-        let round = self.round.as_mut().filter(|it| !it.has_raised && !waits)?;
-        let signers = |to| self.decrees.iter().filter(move |(_, it)| it.to == to);
+    fn signers(&self, to: Edition) -> impl Iterator<Item = (&Slot, &Decree<P>)> {
+        self.decrees.iter().filter(move |(_, it)| it.to == to)
+    }
+
+    /// The highest edition that `needed` members have decreed.
+    fn decreed_by(&self, needed: usize) -> Option<Edition> {
         let editions = self.decrees.values().map(|it| it.to);
-        let to = editions.filter(|to| signers(*to).count() >= needed).max()?;
-        round.has_raised = true;
+        editions.filter(|to| self.signers(*to).count() >= needed).max()
+    }
+
+    /// That edition with its proofs. Returns it once in a round, so the host submits the command again if it was lost. Call
+    /// [`settle`](Self::settle) before.
+    pub fn take_raise(&mut self, needed: usize) -> Option<Raise<P>> {
+        let to = self.decreed_by(needed).filter(|_| !self.waits_for_room())?;
+        self.round.as_mut().filter(|it| !it.has_raised)?.has_raised = true;
         let mut proofs = Map::new();
-        for (slot, decree) in signers(to).take(needed) {
+        for (slot, decree) in self.signers(to).take(needed) {
             let _ = proofs.insert(*slot, decree.proof.clone());
         }
         Some(Raise { to, proofs })

@@ -201,9 +201,6 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         let ring = &self.host.ring;
         let in_council =
             slot_among(&ring.nodes, node).filter(|it| ring.bounds.members.contains(*it));
-        if let Some(from) = in_council {
-            self.agreement.note_running(from);
-        }
         match (
             Topic::decode(&mut bytes)?,
             in_council,
@@ -265,6 +262,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
         bytes: &[u8],
         cx: &mut Context<'_>,
     ) -> Result<(), Malformed> {
+        self.agreement.note_running(from);
         if !matches!(topic, Topic::HeldBack(_)) {
             self.tell_held_back(from, cx);
         }

@@ -143,8 +143,7 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             round: cx.own.config.timeout,
         };
         let sign = |to| ring.keys.sign(ring.name_of_raise(to).bytes());
-        // A member that starts asks all others for their testimony.
-        let settled = ceiling::settle(&mut self.agreement, self.group.replica_mut(), true, |it| {
+        let settled = ceiling::settle(&mut self.agreement, self.group.replica_mut(), |it| {
             it.settle(cx.now.mono, group, &sign)
         });
         cx.report_rules(settled.risen);

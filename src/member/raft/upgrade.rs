@@ -41,8 +41,7 @@ impl<S: State> Raft<S> {
             quorum: majority::size(voters.len()),
             round: cx.own.config.timeout,
         };
-        let leads = raft.leads();
-        let settled = ceiling::settle(&mut self.agreement, &mut self.replica, leads, |it| {
+        let settled = ceiling::settle(&mut self.agreement, &mut self.replica, |it| {
             it.settle(cx.now.mono, group, &|_| ())
         });
         cx.report_rules(settled.risen);
