@@ -21,7 +21,8 @@ pub enum Guarantee {
     /// The same while the group has a quorum. A node without one answers from its own state, and says how old that is.
     PossiblyStale,
     /// `f + 1` members sign the answer, so no liar can change it. In a group with Raft and PBFT it shows the state at the beginning of
-    /// the present epoch, and says how old that is.
+    /// the present epoch, and says how old that is. Members that lag answer from an earlier epoch, so the answer can lack a critical
+    /// command that has just been acknowledged.
     Signed,
     /// As [`Linearizable`](Self::Linearizable), if the drift of the members' clocks is
     /// [bounded](crate::config::GroupSetup::read_lease_drift_ppm). The leader answers without asking the others, so the read takes one

@@ -141,7 +141,12 @@ async fn story() -> Result<()> {
     nodes.remove(&4).ok_or("node 4 does not run")?.shutdown().await?;
     shop.propose(Deliver(tea(), 7)).await?;
     check(&shop, (20, 3), "node 4 has stopped, and the others have taken a delivery").await?;
-    assert_eq!(shop.read(tea(), Guarantee::Signed).await?.answer, (20, 3));
+    // Members that lag sign an earlier state.
+    let signed = async {
+        while shop.read(tea(), Guarantee::Signed).await?.answer != (20, 3) {}
+        Result::Ok(())
+    };
+    timeout(PATIENCE, signed).await??;
     println!("shop: two members have signed that answer, so no liar has made it up");
 
     for node in nodes.into_values() {

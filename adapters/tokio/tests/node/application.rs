@@ -113,6 +113,8 @@ async fn a_hybrid_group_applies_a_critical_command_only_if_pbft_has_ordered_it()
 
     let group = unsigned.signed_by(clerk()).unwrap();
     assert_eq!(group.propose(Command::Deliver(5)).await, Ok(5));
+    // Two members have answered. The other two could still sign the state of the former epoch.
+    nodes.await_agreement();
     assert_eq!(group.read(None, Guarantee::Signed).await.unwrap().answer, state(5, 0));
     assert_eq!(group.propose(Command::Sell(1)).await, Ok(4));
 
