@@ -1172,3 +1172,99 @@ fn the_version_of_a_new_group_waits_for_a_silent_founder() {
     on_a_large_stack(|| keep_the_version_without_a_founder::<R>(Span::millis(200)));
     on_a_large_stack(|| keep_the_version_without_a_founder::<H>(Span::ZERO));
 }
+
+/// Runs until the group has applied its first entry. It has no ceiling yet.
+fn run_until_begun<M: Board>(group: &mut Sandbox<M>) {
+    let has_begun = |it: &Sandbox<M>| it.members().any(|it| it.applied().entry.index > Index::ZERO);
+    assert!(group.run_until(Span::secs(5), has_begun));
+    assert!(has_first_rules(group));
+}
+
+/// The founder goes on sending, so the leader neither has its answer nor takes it for silent.
+fn stop_hearing<M: Board>(group: &mut Sandbox<M>) {
+    group.cuts.extend((0..3).map(|from| Route::Frame(from, 3)));
+    group.run(Span::secs(15));
+    assert_is_not_overfilled(group, 0);
+}
+
+#[test]
+fn a_new_raft_group_gets_its_ceiling_without_a_founder_that_stops_hearing() {
+    on_a_large_stack(|| {
+        let group = &mut founding::<R>(empty(), 1);
+        run_until_begun(group);
+        stop_hearing(group);
+    });
+}
+
+#[test]
+fn a_new_hybrid_group_gets_its_ceiling_without_a_founder_that_stops_hearing() {
+    on_a_large_stack(|| {
+        let group = &mut founding::<H>(empty(), 1);
+        group.run(Span::millis(80));
+        stop_hearing(group);
+    });
+}
+
+/// The founder's power fails soon after each start, and before the leader's next question.
+#[test]
+fn a_new_raft_group_gets_its_ceiling_without_a_founder_that_keeps_crashing() {
+    on_a_large_stack(|| {
+        let config = Sandbox::<R>::config(3).with_limits(Limits { members: 3, ..BOARD });
+        let group = &mut Sandbox::<R>::new(&config, empty(), 1).unwrap();
+        run_until_begun(group);
+        for _ in 0..50 {
+            group.crash(2);
+            group.run(Span::millis(400));
+            group.start(2).unwrap();
+            group.run(Span::millis(50));
+        }
+        assert_is_not_overfilled(group, 0);
+    });
+}
+
+/// A forced raise needs two members with that policy, also if one of them leads.
+#[test]
+fn one_hybrid_founder_cannot_force_the_raise_on_one_that_keeps_its_rules() {
+    on_a_large_stack(|| {
+        for forcing in 0..4 {
+            let group = &mut founding::<H>(empty(), 1);
+            for (at, policy) in [((forcing + 1) % 4, Policy::Keep), (forcing, Policy::Force)] {
+                group.config = group.config.clone().with_upgrades(policy);
+                group.start(at).unwrap();
+            }
+            group.run(Span::secs(5));
+            assert!(has_first_rules(group), "member {forcing} has forced the raise alone");
+        }
+    });
+}
+
+/// A founder is lost, and another takes changes alone before the first raise. The state has no room for their merge.
+fn merge_while_founding<M: Board>(lost_at: Span, cut_after: Span) {
+    let group = &mut founding::<Merging<M>>(Store { padding: 1_700, ..empty() }, 1);
+    group.run(lost_at);
+    group.crash(3);
+    group.run(cut_after);
+    cut_off(group);
+    for name in 0..10 {
+        let outcome = group.ask(1, &Request::Anyway(Command::Count(name)));
+        assert_eq!(outcome, Ok(Outcome::Unmerged(true)));
+    }
+    assert!(has_first_rules(group));
+    group.hosts[0].sides = 1;
+    group.run(Span::secs(10));
+    assert!(has_newest_rules(group));
+    assert!(group.members().all(|it| it.state().names() == 0));
+    assert_eq!(ask(group, Command::Resize(0)), DONE);
+    group.run(Span::secs(20));
+    assert!(group.members().all(|it| it.state().names() == 10));
+}
+
+#[test]
+fn a_merge_in_a_new_raft_group_waits_for_the_ceiling() {
+    on_a_large_stack(|| merge_while_founding::<R>(Span::millis(480), Span::millis(20)));
+}
+
+#[test]
+fn a_merge_in_a_new_hybrid_group_waits_for_the_ceiling() {
+    on_a_large_stack(|| merge_while_founding::<H>(Span::ZERO, Span::millis(300)));
+}
