@@ -482,7 +482,7 @@ impl<P: Clone> Agreement<P> {
         let may_go_ahead = if leader == self.me {
             self.founders.may_go_ahead(agreeing)
         } else {
-            self.decrees.get(&leader).is_some()
+            self.decrees.get(&leader).is_some() && self.founders.has_no_objection()
         };
         let has_quorum = agreeing.shared(group.voters).len() >= group.quorum;
         let ceiling = round.ceiling(group, self.liars(group), false)?;

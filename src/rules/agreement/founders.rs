@@ -68,12 +68,17 @@ impl Founders {
     }
 
     pub(super) const fn are_awaited(&self) -> bool {
-        self.unwilling.is_empty() && self.waited_for < MOST_ROUNDS
+        self.has_no_objection() && self.waited_for < MOST_ROUNDS
     }
 
-    /// Whether all founders but those that have `answered` in this round are silent. This member may have led for only a part of its first round.
+    pub(super) const fn has_no_objection(&self) -> bool {
+        self.unwilling.is_empty()
+    }
+
+    /// Whether all founders are silent, or have `answered` or asked in this round. One that hears nothing can only ask.
+    /// This member may have led for only a part of its first round.
     pub(super) fn may_go_ahead(&self, answered: Members) -> bool {
-        let missing = self.lately_running().minus(answered);
-        self.led_for > PATIENCE && self.unwilling.is_empty() && missing.is_empty()
+        let missing = self.lately_running().minus(answered.and(self.speaking));
+        self.led_for > PATIENCE && self.has_no_objection() && missing.is_empty()
     }
 }
