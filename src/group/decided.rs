@@ -56,6 +56,7 @@ pub(super) struct News {
 
 impl<C: Command> Decided<C> {
     /// The charter of a new group.
+    #[inline(always)]
     pub(super) const fn first(members: Members) -> Self {
         Self {
             members,

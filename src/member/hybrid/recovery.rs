@@ -224,7 +224,9 @@ impl<S: State, K: Keys> Hybrid<S, K> {
             former: None,
             #[cfg(feature = "alloc")]
             job: None,
-            agreement: own.config.agreement::<S, _>(me, Self::MEMBER_IN_SNAPSHOT).among_liars(),
+            agreement: apart(|| {
+                own.config.agreement::<S, _>(me, Self::MEMBER_IN_SNAPSHOT).among_liars()
+            }),
             errands: Errands::default(),
             fragments: Fragments::new(),
             group: Group::around(log::replica(raft, state), members, me),
