@@ -144,6 +144,8 @@ impl Options {
             return self
                 .refuse("these nodes make such a change only with a quorum; leave out --force");
         }
+        let asks_only_new =
+            self.nodes.is_empty() && config.members.is_empty() && new == Some(config.node.id);
         let mut nodes = self.nodes.clone();
         if nodes.is_empty() {
             let founders = config
@@ -164,8 +166,25 @@ impl Options {
             }
             Some(node) => self
                 .refuse(&format!("run this on the machine of node {node}, with that node's file")),
-            None => exchange(old, new, &group),
+            None => {
+                if asks_only_new {
+                    await_start(config.node.id, &group)?;
+                }
+                exchange(old, new, &group)
+            }
         }
+    }
+}
+
+/// The file of a new node names no other, so the command can ask nobody until that node runs.
+fn await_start(node: u64, group: &Group) -> Verdict {
+    match of_leader(group) {
+        Err(Failure::NoAnswer(_)) => Err(Failure::NoAnswer(format!(
+            "node {node} has not joined within {:?}, or does not answer at {}; start it with `quorate serve --join`, and read its log",
+            group.timeout,
+            group.nodes.join(", ")
+        ))),
+        other => other.map(drop),
     }
 }
 

@@ -77,10 +77,17 @@ pub(crate) fn run(group: &Group, json: bool) -> Verdict {
         Err(NoStatus::Refused(why)) => Some(why),
         _ => None,
     });
+    let has_hung_up =
+        |row: &Row| row.status.as_ref().is_err_and(|it| reason(it).contains("--identity"));
+    let advice = if rows.iter().all(has_hung_up) {
+        "check --identity and --group"
+    } else {
+        "check that they run, and their addresses"
+    };
     Err(match refused {
         Some(why) => Failure::Refused(format!("{why}; check --nodes and --group")),
         None => Failure::NoAnswer(format!(
-            "0 of {} nodes answer within {:?}; check that they run, and their addresses",
+            "0 of {} nodes answer within {:?}; {advice}",
             rows.len(),
             group.timeout
         )),

@@ -35,14 +35,13 @@ impl Others {
             |node| given.iter().any(|row| row.status.as_ref().is_ok_and(|it| it.node == node));
         let mut missing: Vec<_> = self.members.iter().filter(|it| !has_answered(*it.0)).collect();
         let silent: Vec<_> = given.iter().filter(|row| row.status.is_err()).collect();
-        // As many addresses are silent as members are missing: they are these members, perhaps behind forwarded ports.
-        if silent.len() >= missing.len() && given.len() >= self.members.len() {
-            return Vec::new();
-        }
+        // If as many addresses are silent as members are missing, they may be these members behind forwarded ports.
+        let may_have_rows = silent.len() >= missing.len() && given.len() >= self.members.len();
         missing.retain(|(_, address)| !silent.iter().any(|row| is_same(&row.address, address)));
         let addresses: Vec<_> = missing.iter().map(|(_, address)| (*address).clone()).collect();
         let rows = super::ask(group, &addresses).into_iter().zip(missing);
-        rows.map(|(row, (node, _))| self.checked(row, *node)).collect()
+        let rows = rows.map(|(row, (node, _))| self.checked(row, *node));
+        rows.filter(|row| row.status.is_ok() || !may_have_rows).collect()
     }
 
     /// The row of a member. Another node that answers at its address does not speak for it.

@@ -188,6 +188,22 @@ fn a_removal_can_be_repeated_also_with_a_leader_that_has_never_met_the_node() {
 }
 
 #[test]
+fn a_replacement_says_that_the_new_node_must_run_and_the_status_shows_it_afterwards() {
+    let mut group = raft(3).start();
+    group.kill(3);
+    let new = group.add();
+    group.write_file(new, &[]);
+    let advice = group.run_on(new, &format!("node replace 3 {new} --timeout 1s")).failed(3);
+    assert!(advice.contains("start it with `quorate serve --join`"), "{advice}");
+    group.start_joining(new, &[1]);
+    group.run_on(new, &format!("node replace 3 {new}")).done();
+    await_some("a row for the new node", || {
+        let status = group.ask_at(&[1, 2, 3], "status --timeout 1s").out;
+        status.contains("3 of 4 nodes answer").then_some(())
+    });
+}
+
+#[test]
 fn a_removal_from_a_cluster_can_be_repeated() {
     let group = cluster(3, Runtime::Threads);
     group.ask("group replicas 2").done();
