@@ -39,8 +39,7 @@ const FEW: usize = 4;
 /// The same while many councils have work.
 const LOADED_PACE: Span = Span::millis(4);
 /// While many groups are awake, the pause is as long as a round trip to the other nodes, up to this time. Each group then handles several
-/// answers in one turn. So nodes that are short of processor time save some, and nodes that answer at once lose no time. If each
-/// group has a single command under way, it has little to gather, and the pause is half a round trip.
+/// answers in one turn. So nodes that are short of processor time save some, and nodes that answer at once lose no time.
 const LONGEST_PACE: Span = Span::millis(8);
 
 /// After a turn in which so many groups have had work, the groups [save messages](Allowance::thrift) for this time.
@@ -330,14 +329,11 @@ impl Groups {
     }
 
     /// The least time from the beginning of the last turn to that of the next.
-    pub(super) fn pace(&self, now: Instant, round_trip: impl FnOnce() -> Span) -> Span {
+    pub(super) fn pace(&self, round_trip: impl FnOnce() -> Span) -> Span {
         match self.served {
             _ if self.is_loaded() => LOADED_PACE,
             0..=FEW if !self.gate.has_candidates() => Span::ZERO,
-            _ if self.may_overload() => {
-                let parts = if self.intake.has_batches(now) { 1 } else { 2 };
-                round_trip().divided(parts).clamp(PACE, LONGEST_PACE)
-            }
+            _ if self.may_overload() => round_trip().clamp(PACE, LONGEST_PACE),
             _ => PACE,
         }
     }
