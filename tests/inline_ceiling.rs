@@ -1,4 +1,4 @@
-//! What a group of boards does with due commands, merges, proposals and queries at its ceiling.
+//! What a group of boards does with due commands, merges, proposals and queries at its ceiling, and how a new group gets that ceiling.
 //!
 //! `QUORATE_PROPOSALS=4 QUORATE_QUERIES=1 cargo test -p quorate-tests --no-default-features --features heapless --test inline_ceiling`
 #![cfg(not(feature = "alloc"))]

@@ -176,7 +176,7 @@ impl Options {
     }
 }
 
-/// The file of a new node names no other, so the command can ask nobody until that node runs.
+/// Waits until the new node answers. Its file lists no members, so this command knows only that node's address.
 fn await_start(node: u64, group: &Group) -> Verdict {
     match of_leader(group) {
         Err(Failure::NoAnswer(_)) => Err(Failure::NoAnswer(format!(

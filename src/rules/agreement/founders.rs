@@ -17,7 +17,7 @@ const MOST_ROUNDS: u32 = 4 * LONGEST_WAIT;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Founders {
-    /// Those that have sent a message of Raft in the present round, and in each of the last ones.
+    /// The founders that have sent a message of Raft: one set for the present round, and one for each of the last three.
     running: [Members; PATIENCE as usize + 1],
     /// Those that have sent a message of the agreement in the present round.
     speaking: Members,
@@ -75,8 +75,8 @@ impl Founders {
         self.unwilling.is_empty()
     }
 
-    /// Whether all founders are silent, or have `answered` or asked in this round. One that hears nothing can only ask.
-    /// This member may have led for only a part of its first round.
+    /// Whether this leader may decree the raise. Each running founder must have `answered` or asked in this round, because a founder that
+    /// hears nothing can only ask. The leader's first round does not count, because it may have led for only a part of it.
     pub(super) fn may_go_ahead(&self, answered: Members) -> bool {
         let missing = self.lately_running().minus(answered.and(self.speaking));
         self.led_for > PATIENCE && self.has_no_objection() && missing.is_empty()
