@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use tempfile::TempDir;
 
-/// A folder that is deleted when the value is dropped. Names are relative to it.
+/// A folder that is deleted when the value is dropped. Names are relative to it. A test that fails prints the logs in it.
 pub struct Folder {
     program: Program,
     root: TempDir,
@@ -83,5 +83,17 @@ impl Folder {
             let (whole, _) = all.rsplit_once('\n')?;
             whole.lines().find(|line| line.contains(text)).map(str::to_owned)
         })
+    }
+}
+
+impl Drop for Folder {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            return;
+        }
+        let files = fs::read_dir(&self.root).into_iter().flatten().flatten().map(|it| it.path());
+        for log in files.filter(|it| it.extension().is_some_and(|it| it == "log")) {
+            eprintln!("{}:\n{}", log.display(), fs::read_to_string(&log).unwrap_or_default());
+        }
     }
 }

@@ -230,11 +230,3 @@ impl Group {
 fn log_of(node: u8) -> String {
     format!("node{node}.log")
 }
-
-impl Drop for Group {
-    fn drop(&mut self) {
-        if std::thread::panicking() {
-            self.nodes.keys().for_each(|node| eprintln!("node {node}:\n{}", self.log(*node)));
-        }
-    }
-}
