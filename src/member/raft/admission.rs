@@ -157,8 +157,11 @@ impl<S: State> Raft<S> {
         let Some(link) = self.links.to.get_mut(&node).filter(|it| it.answered <= to.serial) else {
             return;
         };
-        (link.answered, link.is_foreign) =
-            (to.serial, *has_applied && *refusal == Some(Refusal::OtherGroup));
+        let has_same_log = standing
+            .as_ref()
+            .is_some_and(|(progress, known)| self.gate.has_same_log(progress, known));
+        link.answered = to.serial;
+        link.is_foreign = *has_applied && *refusal == Some(Refusal::OtherGroup) && !has_same_log;
         self.note_stored(cx);
         self.gate.note_answer(&self.book, node, Some(by));
         match refusal.map_or_else(
@@ -191,7 +194,7 @@ impl<S: State> Raft<S> {
             Refusal::OtherLife { known } => Refusal::Outlived { by: known },
             other => other,
         };
-        // Only a founder that has applied nothing can still take another identity.
+        // Only a founder that has applied nothing can still take the identity of another log.
         let foreign = self.links.to.values().filter(|it| it.is_foreign).count();
         let is_outside =
             self.book.page.as_of > Index::ZERO && foreign > self.links.to.len().div_ceil(2);

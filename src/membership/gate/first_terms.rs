@@ -23,6 +23,11 @@ impl FirstTerms {
         self.0[0].0
     }
 
+    /// Whether both logs have a first entry, and one leader has written these.
+    pub(super) fn begins_like(&self, other: &Self) -> bool {
+        self.first() > Term::ZERO && self.0[0] == other.0[0]
+    }
+
     /// For each term in both lists, whether one leader has written it.
     pub(super) fn agreement(&self, other: &Self) -> impl Iterator<Item = bool> {
         let own = self.0.iter().filter(|it| it.0 > Term::ZERO);

@@ -7,7 +7,7 @@
 //!    it. Until then founders take the smallest of the random numbers that they hear from each other. A leader
 //!    with an empty log takes a number of its own, and with its first entry a founder takes that leader's identity.
 //! 2. Two members with different identities belong to one group only if each knows the incarnation of the
-//!    other. Then both take the smaller identity. Otherwise they refuse each other.
+//!    other. Then both take the smaller identity. Otherwise they refuse each other, and compare their logs (`overtaken.rs`).
 //! 3. A node that has joined takes the identity of the first member that accepts it. A group that version 0.1
 //!    founded has none until a newer program leads it.
 //! 4. A founder whose first entries were never committed takes the identity with which the other founders went on (`overtaken.rs`).
@@ -147,7 +147,7 @@ pub struct Gate {
     is_stale: bool,
     /// The identity that each founder gave, until this node's group exists.
     identities: Map<NodeId, u64, PEERS>,
-    /// What each founder last said about itself, until this node applies an entry.
+    /// What each member last said about itself, since this node's group exists.
     founders_said: Map<NodeId, Description, PEERS>,
     /// Whether this node's identity has changed since it introduced itself.
     pub has_changed: bool,

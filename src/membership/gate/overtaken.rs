@@ -16,6 +16,10 @@
 //! 5. This founder has kept the identity that it took last for long enough to elect a leader. Otherwise it would go back and forth
 //!    between two first leaders that cannot reach each other. That time doubles with each change. It is twice as long if the node
 //!    has no entry, so that two founders without entries do not keep exchanging their identities.
+//!
+//! A node that has applied an entry takes the smaller identity of a node of the [same log](Gate::has_same_log), if 3 and 4 hold. Members
+//! that know each other do that at once, but the roster gains the founders one by one. Without this rule, a first leader that returns
+//! meanwhile would pass its identity only to those in the roster, and then neither side might have a quorum.
 
 use super::{Book, Description, Entry, FirstTerms, Gate};
 use crate::StateMachine;
@@ -88,34 +92,52 @@ impl Gate {
         })
     }
 
-    fn may_be_overtaken<A>(&self, book: &Book<A>) -> bool {
-        self.me.is_founded && self.me.identity.is_some() && book.page.as_of == Index::ZERO
-    }
-
-    fn has_other_identity(&self, peer: &Description) -> bool {
-        let differs = peer.identity.is_some() && peer.identity != self.me.identity;
-        differs && peer.is_founded && peer.founders == self.me.founders
+    /// Whether this node may take the identity of a peer, as far as the peer's description tells.
+    fn may_follow<A>(&self, book: &Book<A>, peer: &Description) -> bool {
+        let (Some(mine), Some(theirs)) = (self.me.identity, peer.identity) else { return false };
+        let may_take = if book.page.as_of == Index::ZERO {
+            theirs != mine
+        } else {
+            theirs < mine && self.beginning.terms.first() > Term::ZERO
+        };
+        may_take && self.me.is_founded && peer.is_founded && peer.founders == self.me.founders
     }
 
     /// Records what another founder says about itself.
     pub(super) fn note_founder<A>(&mut self, book: &Book<A>, by: &Description) {
         let asked = self.overtaking(book).count();
-        if self.may_be_overtaken(book) {
+        self.founders_said.retain(|node, _| book.names(*node));
+        if self.me.is_founded {
             let _ = self.founders_said.insert(by.node.node, by.clone());
-        } else {
-            self.asks_others |= self.founders_said.values().any(|it| self.has_other_identity(it));
-            self.founders_said.clear();
         }
         self.asks_others |= self.overtaking(book).count() != asked;
     }
 
     /// The founders that may have gone on without this one.
     pub fn overtaking<'a, A>(&self, book: &'a Book<A>) -> impl Iterator<Item = &'a Entry<A>> {
-        let differs =
-            |node| self.founders_said.get(node).is_some_and(|it| self.has_other_identity(it));
-        let others =
-            book.others().filter(move |(_, it)| self.may_be_overtaken(book) && differs(&it.node));
-        others.map(|(_, it)| it)
+        let may_follow = move |node| {
+            self.founders_said.get(node).is_some_and(|peer| self.may_follow(book, peer))
+        };
+        book.others().map(|(_, it)| it).filter(move |it| may_follow(&it.node))
+    }
+
+    /// The disks of other founders that this node has met.
+    fn met(&self) -> impl Iterator<Item = MemberId> {
+        self.kept
+            .peers
+            .iter()
+            .map(|(node, it)| MemberId { node: *node, incarnation: it.incarnation })
+    }
+
+    /// Whether these members include this node, or one that it has met.
+    fn is_acquainted(&self, known: &[MemberId]) -> bool {
+        known.contains(&self.me.node) || self.met().any(|it| known.contains(&it))
+    }
+
+    /// Whether the log of a node that knows these members begins with the same entry as this node's. A timestamp alone does not tell,
+    /// because two groups without wall clocks may begin with the same one.
+    pub fn has_same_log(&self, progress: &Progress, known: &[MemberId]) -> bool {
+        self.beginning.terms.begins_like(&progress.first_terms) && self.is_acquainted(known)
     }
 
     /// Takes the identity of a node that knows these members, if the rules of this module hold. Returns whether it has.
@@ -125,41 +147,41 @@ impl Gate {
         (by, progress): (&Description, &Progress),
         known: &[MemberId],
     ) -> bool {
-        let Some(theirs) = by.identity else { return false };
-        let met = || {
-            let peers = self.kept.peers.iter();
-            peers.map(|(node, it)| MemberId { node: *node, incarnation: it.incarnation })
-        };
-        let is_ahead = progress.has_applied
-            || (progress.last.term, self.me.identity) > (self.last.term, by.identity);
-        let (me, terms) = (self.me.node, self.beginning.terms);
-        let is_behind = self.is_blank()
-            || self.last.term < progress.applied_term.max(progress.first_terms.first());
-        let Beginning { keeps_until, election_timeout, changes, .. } = self.beginning;
-        let longer = if progress.last.term == Term::ZERO { 1 << changes } else { 0 };
-        let is_related = known.contains(&me)
-            || met().any(|it| known.contains(&it))
-            || terms.agreement(&progress.first_terms).next().is_some()
-            || (is_behind && known.iter().all(|it| it.node != me.node));
         let is_the_same = |id: MemberId| {
             let says = self.founders_said.get(&id.node).map(|it| &it.node);
             known.iter().find(|it| it.node == id.node).or(says).is_none_or(|it| *it == id)
         };
-        if self.may_be_overtaken(book)
-            && self.has_other_identity(by)
-            && is_ahead
-            && is_related
-            && (met().all(is_the_same) || (self.is_strict && known.contains(&me)))
-            && terms.agreement(&progress.first_terms).all(|it| it)
-            && self.beginning.now >= keeps_until.after(election_timeout.times(longer))
-        {
+        let is_strictly_known = self.is_strict && known.contains(&self.me.node);
+        let has_reason = if book.page.as_of == Index::ZERO {
+            self.is_overtaken(by, progress, known)
+        } else {
+            self.has_same_log(progress, known)
+        };
+        let follows = self.may_follow(book, by)
+            && has_reason
+            && (self.met().all(is_the_same) || is_strictly_known)
+            && self.beginning.terms.agreement(&progress.first_terms).all(|it| it);
+        if follows {
             let it = &mut self.beginning;
             it.changes = DOUBLINGS.min(it.changes.saturating_add(1));
             it.keeps_until = it.now.after(it.election_timeout.times(1 << it.changes));
-            (self.me.identity, self.has_changed, self.asks_others) = (Some(theirs), true, true);
+            (self.me.identity, self.has_changed, self.asks_others) = (by.identity, true, true);
             self.keep_identity();
-            return true;
         }
-        false
+        follows
+    }
+
+    /// The conditions 1, 2 and 5 of this module.
+    fn is_overtaken(&self, by: &Description, progress: &Progress, known: &[MemberId]) -> bool {
+        let Beginning { terms, now, keeps_until, election_timeout, changes, .. } = self.beginning;
+        let is_ahead = progress.has_applied
+            || (progress.last.term, self.me.identity) > (self.last.term, by.identity);
+        let is_behind = self.is_blank()
+            || self.last.term < progress.applied_term.max(progress.first_terms.first());
+        let is_related = self.is_acquainted(known)
+            || terms.agreement(&progress.first_terms).next().is_some()
+            || (is_behind && known.iter().all(|it| it.node != self.me.node.node));
+        let longer = if progress.last.term == Term::ZERO { 1 << changes } else { 0 };
+        is_ahead && is_related && now >= keeps_until.after(election_timeout.times(longer))
     }
 }

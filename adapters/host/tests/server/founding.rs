@@ -1,6 +1,7 @@
 //! A first leader whose entries have reached no other founder.
 
 mod erased;
+mod two_identities;
 
 use quorate::id::{Index, Slot};
 use quorate::lease::Table;

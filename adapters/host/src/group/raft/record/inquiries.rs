@@ -51,8 +51,14 @@ impl GroupRecord {
                 if peer.node.node == ends.to
                     && self.decide(|gate| gate.follow_founders(&book.members, by, known))
                 {
+                    let why = match self.gate.progress(&book.members).has_applied {
+                        true => "other founders have the same log as this node",
+                        false => {
+                            "the other founders went on without the first entries of this node"
+                        }
+                    };
                     self.say(&format!(
-                        "the other founders went on without the first entries of this node, so it takes their identity {}",
+                        "{why}, so it takes their identity {}",
                         written(peer.identity.unwrap_or_default())
                     ));
                 }
