@@ -57,6 +57,7 @@
 //! - *Naming every read after its round.* A read that only waits for the disk would be served together with an earlier one that
 //!   needs less.
 
+mod acknowledgements;
 mod byzantine;
 mod change;
 mod config;

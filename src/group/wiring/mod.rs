@@ -196,6 +196,12 @@ pub fn late_followers(raft: &crate::raft::Raft) -> Members {
     raft.late_followers()
 }
 
+/// How many further acknowledgements a leader that defers its commits needs before it can do anything. Zero if any input may matter.
+#[must_use]
+pub fn missing_acknowledgements(raft: &crate::raft::Raft) -> usize {
+    raft.missing_acknowledgements()
+}
+
 /// The followers without which a leader has quiesced, and that have not shown since that they hold its log.
 #[must_use]
 pub const fn left_behind(raft: &crate::raft::Raft) -> Members {

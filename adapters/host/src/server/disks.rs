@@ -208,6 +208,8 @@ pub(super) struct Disks {
     pub(super) log: Writer<store::Task, Logged<Vec<store::Done>>>,
     pub(super) council: Writer<council::Task, Logged<Vec<council::Done>>>,
     pub(super) shared: Writer<shared_log::Task, Logged<Shared>>,
+    /// How long its last job has taken.
+    pub(super) last_shared_write: Span,
     /// Whether the job for the records has a promise.
     writes_promise: bool,
     /// How many of the awaited jobs have panicked, so that their files never come back.
@@ -417,7 +419,8 @@ impl Io {
                 Some(Durable::Council(done))
             }
             Written::Shared(files, done) => {
-                disks.syncs[0].add(disks.shared.finish(now, files));
+                disks.last_shared_write = disks.shared.finish(now, files);
+                disks.syncs[0].add(disks.last_shared_write);
                 Some(Durable::Shared(done))
             }
             Written::Divergence(files, (outcome, lines)) => {

@@ -18,6 +18,7 @@ mod slow;
 mod survivors;
 mod thrift;
 mod uneven;
+mod waiting;
 
 use quorate_host::client::session::Failure;
 use quorate_host::server::Liar;

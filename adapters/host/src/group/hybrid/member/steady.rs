@@ -8,7 +8,10 @@ use crate::group::hybrid::core::GroupHolder;
 use crate::group::raft::member::{Host, Inbox};
 use crate::service::Service;
 use crate::service::rules::Edition;
+use crate::storage::store::Done;
+use quorate::Machine as _;
 use quorate::codec::Codec;
+use quorate::raft::Receipt;
 use quorate::time::{Instant, Now};
 
 /// What a steady member remembers of its council. Everything that steps the council removes this.
@@ -46,6 +49,14 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
     /// The highest rules that its council has, or has begun to take.
     pub(crate) fn known_rules(&self) -> Option<Edition> {
         self.steady.map_or_else(|| self.council.rules().map(|it| it.known), |it| it.known)
+    }
+
+    /// Lets a steady follower acknowledge what it has written. Returns whether that was all, so that it needs no turn.
+    pub(crate) fn acknowledge(&mut self, now: Now, receipt: Receipt) -> bool {
+        let progress = |it: &Self| (it.group().replica().applied().entry, it.group().deadline());
+        let before = progress(self);
+        self.node.driver.take_report(now, Done::Persisted(receipt), &mut self.node.host);
+        self.node.driver.core().inner().needs_only_raft() && progress(self) == before
     }
 
     /// As [`turn`](Self::turn). `None` if a whole turn must follow.

@@ -346,6 +346,12 @@ impl<S: Service, M: Core<S>> Driver<S, M> {
         }
     }
 
+    /// Steps the replica with a report of the disk, and does nothing else that a turn does.
+    pub(crate) fn take_report(&mut self, now: Now, done: Done, io: &mut impl Io) {
+        self.turn = now.mono;
+        self.take_one(now, Event::Disk(done), io);
+    }
+
     /// Takes bytes of a member that are not for the replica.
     fn hear_beside(&mut self, now: Now, from: Slot, chunk: &[u8], io: &mut impl Io) {
         if short::is_meant(chunk) {

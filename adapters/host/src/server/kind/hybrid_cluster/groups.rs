@@ -8,6 +8,7 @@ use super::intake::Intake;
 use super::member::{Allowance, AnyMember, Recipe};
 use super::origin::Origin;
 use super::outlet::Outlet;
+use super::port::Unchecked;
 use super::replica::Replica;
 use super::roll_call::Clearance;
 use crate::config::hybrid_cluster::Config;
@@ -16,6 +17,7 @@ use crate::group::hybrid::StartError;
 use crate::group::hybrid_cluster::annex::life_of;
 use crate::group::hybrid_cluster::directory::{DIRECTORY, Directory};
 use crate::group::hybrid_cluster::site::Site;
+use crate::group::hybrid_cluster::wire::{Carried, Item};
 use crate::server::Io;
 use crate::service::rules::Edition;
 use crate::sorted::{SortedMap, SortedSet};
@@ -41,6 +43,8 @@ const LOADED_PACE: Span = Span::millis(4);
 /// While many groups are awake, the pause is as long as a round trip to the other nodes, up to this time. Each group then handles several
 /// answers in one turn. So nodes that are short of processor time save some, and nodes that answer at once lose no time.
 const LONGEST_PACE: Span = Span::millis(8);
+/// The same while each group has several requests at a time. With single requests, so long a pause would leave the processor idle.
+pub(super) const PACE_OF_BATCHES: Span = Span::millis(16);
 
 /// After a turn in which so many groups have had work, the groups [save messages](Allowance::thrift) for this time.
 const THRIFT: (usize, Span) = (32, Span::millis(100));
@@ -282,6 +286,22 @@ impl Groups {
         Some(&mut it.replica)
     }
 
+    /// Passes an item of another node to a replica, which takes a turn afterwards unless it can wait. As [`Replica::receive`].
+    pub(super) fn receive(
+        &mut self,
+        io: &Io,
+        out: &mut Outlet,
+        node: Slot,
+        (group, carried, bytes): Item<'_>,
+    ) -> Option<Unchecked> {
+        let replica = &mut self.all.get_mut(&group)?.replica;
+        let unchecked = replica.receive(io, out, node, (carried, bytes));
+        if !(matches!(carried, Carried::Packet(_)) && replica.can_wait()) {
+            self.stirred.insert(group);
+        }
+        unchecked
+    }
+
     /// The replica of the directory, for what needs no turn.
     pub(super) fn of_directory(&mut self) -> Option<&mut Replica> {
         self.all.get_mut(&DIRECTORY).map(|it| &mut it.replica)
@@ -329,11 +349,12 @@ impl Groups {
     }
 
     /// The least time from the beginning of the last turn to that of the next.
-    pub(super) fn pace(&self, round_trip: impl FnOnce() -> Span) -> Span {
+    pub(super) fn pace(&self, now: Instant, round_trip: impl FnOnce() -> Span) -> Span {
+        let longest = if self.intake.has_batches(now) { PACE_OF_BATCHES } else { LONGEST_PACE };
         match self.served {
             _ if self.is_loaded() => LOADED_PACE,
             0..=FEW if !self.gate.has_candidates() => Span::ZERO,
-            _ if self.may_overload() => round_trip().clamp(PACE, LONGEST_PACE),
+            _ if self.may_overload() => round_trip().clamp(PACE, longest),
             _ => PACE,
         }
     }
@@ -363,14 +384,12 @@ impl Groups {
             self.thrift_until = io.now.mono.after(THRIFT.1);
         }
         self.raise_next(io.now);
-        self.stirred.extend(
-            self.awaited.iter().take_while(|it| it.0 <= out.journal.durable).map(|it| it.1),
-        );
+        let acknowledged = self.acknowledge(io, out);
         self.stir_due(io.now);
         if out.own.log_budget.is_due(io.now.mono) {
             self.look_at_memory(io.now.mono, out);
         }
-        self.served = self.stirred.len();
+        self.served = self.stirred.len() + acknowledged;
         let share = (REQUESTS / self.stirred.len().max(2)).max(LEAST_SHARE);
         self.share = if io.now.mono < self.asked.1 { share } else { usize::MAX };
         while let Some(group) = self.stirred.pop_first() {

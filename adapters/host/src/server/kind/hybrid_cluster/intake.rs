@@ -46,6 +46,10 @@ pub(super) struct Intake {
     is_open: bool,
     /// The groups that begin in this turn.
     admitted: SortedSet<GroupId>,
+    /// How many requests they have.
+    begun: usize,
+    /// Until when the groups count as having several requests at a time.
+    batches_until: Instant,
     /// The groups that wait, each with the time since when.
     line: VecDeque<(GroupId, Instant)>,
     waiting: SortedMap<GroupId, Requests>,
@@ -63,6 +67,8 @@ impl Intake {
             is_behind: false,
             is_open: false,
             admitted: SortedSet::default(),
+            begun: 0,
+            batches_until: Instant::ORIGIN,
             line: VecDeque::new(),
             waiting: SortedMap::new(),
             count: 0,
@@ -78,7 +84,16 @@ impl Intake {
     /// Ends the turn that began `now`. `due` is when the node has work again.
     pub(super) fn end_turn(&mut self, now: Instant, due: Instant) {
         self.throttle.end(now, Some(due));
+        if self.begun > 2 * self.admitted.len() {
+            self.batches_until = now.after(self.timeout);
+        }
         self.admitted.clear();
+        self.begun = 0;
+    }
+
+    /// Whether the groups of a recent turn have had more than two requests each.
+    pub(super) fn has_batches(&self, now: Instant) -> bool {
+        now < self.batches_until
     }
 
     fn has_room(&self) -> bool {
@@ -96,6 +111,7 @@ impl Intake {
     ) -> Offered {
         if self.line.is_empty() && (self.has_room() || self.admitted.contains(&group)) {
             self.admitted.insert(group);
+            self.begun += 1;
             return Offered::Passes;
         }
         self.crowded_until = now.after(self.timeout);
@@ -128,6 +144,7 @@ impl Intake {
             return Some((group, all, Offered::Refused));
         }
         self.admitted.insert(group);
+        self.begun += all.len();
         Some((group, all, Offered::Passes))
     }
 
@@ -202,6 +219,16 @@ mod tests {
         assert_eq!([0, 1, 121, 241].map(|now| turn(&mut it, now).len()), [0, 64, 32, 16]);
         it.is_behind = true;
         assert_eq!(turn(&mut it, 241).len(), 3);
+    }
+
+    #[test]
+    fn several_requests_for_each_group_count_as_batches_for_an_election_timeout() {
+        let mut it = full();
+        turn(&mut it, 0);
+        assert!(!it.has_batches(at(0)));
+        (0..3).for_each(|_| assert_eq!(offer(&mut it, 1, 1, 1), Offered::Passes));
+        turn(&mut it, 1);
+        assert_eq!([150, 151].map(|now| it.has_batches(at(now))), [true, false]);
     }
 
     #[test]

@@ -1,18 +1,19 @@
 //! The member of one group, without the type of its state: the directory and the other groups then run side by side.
 
+mod recipe;
 mod turn;
+
+pub(super) use recipe::Recipe;
+pub(in crate::server) use recipe::RecipeFor;
 
 use super::port::{Checked, Unchecked};
 use super::round_trips::Timing;
 use crate::config::hybrid::Config;
 use crate::group::council::{self, Heard, wire::check_rest};
-use crate::group::degraded::Merges;
 use crate::group::hybrid::rules::is_critical;
 use crate::group::hybrid::served::{Action, ServedMember, Written};
 use crate::group::hybrid::waiting::Waiting;
-use crate::group::hybrid::{
-    AllAccepted, Generation, GroupHolder as _, LogPacket, Packet, Rules, Search, StartError,
-};
+use crate::group::hybrid::{AllAccepted, Generation, GroupHolder as _, LogPacket, Packet, Rules};
 use crate::group::hybrid_cluster::wire::Standing;
 use crate::group::log_budget::Log;
 use crate::group::raft::driver::{self, Core as _};
@@ -27,8 +28,7 @@ use crate::service::size::command_in;
 use crate::signing::words::Names;
 use crate::signing::{self, PublicKey};
 use crate::sorted::SortedMap;
-use crate::start::hybrid_cluster::{Own, Seat, recover};
-use crate::storage::hybrid_replica::Stored;
+use crate::storage::store::Done;
 use crate::tls::Role;
 use crate::wire::protocol::{Ask, Request};
 use crate::wire::report::Report;
@@ -39,8 +39,8 @@ use quorate::Machine as _;
 use quorate::codec::Codec;
 use quorate::council::Work;
 use quorate::group::Mode;
-use quorate::id::{ClientId, Index, Members, NodeId, Slot, Term};
-use quorate::raft::Raft;
+use quorate::id::{ClientId, Members, NodeId, Slot, Term};
+use quorate::raft::{Message, Raft};
 use quorate::time::{Instant, Now, Span};
 use std::any::Any;
 use std::mem::take;
@@ -72,77 +72,6 @@ pub(super) struct Allowance {
     pub(super) timing: Timing,
 }
 
-/// The type of a group's state.
-pub(super) trait Recipe: Send + Sync {
-    fn recover(
-        &self,
-        at: (&mut Own, &Seat<'_>),
-        from: (Stored, AllAccepted),
-        now: Now,
-    ) -> Result<Box<dyn AnyMember>, StartError>;
-    /// As [`Generation::config`].
-    fn config(&self, generation: &Generation, config: &Config) -> Result<Config, StartError>;
-    /// As [`Generation::since`].
-    fn since(&self, generation: &Generation) -> Index;
-    /// As [`Search::hear`].
-    fn hear(
-        &self,
-        search: &mut Search,
-        config: &Config,
-        answer: Option<String>,
-    ) -> Option<Generation>;
-}
-
-type NewMerges<S> = fn() -> Box<dyn Merges<S>>;
-
-/// The recipe of groups with the state `S`.
-pub(in crate::server) struct RecipeFor<S: Service> {
-    pub(in crate::server) state: Box<dyn Fn() -> S + Send + Sync>,
-    pub(in crate::server) merges: Option<NewMerges<S>>,
-}
-
-impl<S: Service<Command: Codec>> Recipe for RecipeFor<S> {
-    fn recover(
-        &self,
-        at: (&mut Own, &Seat<'_>),
-        from: (Stored, AllAccepted),
-        now: Now,
-    ) -> Result<Box<dyn AnyMember>, StartError> {
-        Ok(Box::new(ScheduledMember {
-            served: recover(at, from, ((self.state)(), self.merges.map(|it| it())), now)?,
-            held: SortedMap::new(),
-            is_asked: false,
-            is_swept: false,
-            has_changed: true,
-            has_swollen: true,
-            was_shortened: false,
-            wishes_from: Some(Instant::ORIGIN),
-            may_wish: true,
-            silent: Members::NONE,
-            doubted: Term::ZERO,
-            slack: Span::ZERO,
-            skipping: Skipping::default(),
-        }))
-    }
-
-    fn config(&self, generation: &Generation, config: &Config) -> Result<Config, StartError> {
-        generation.config::<S>(config)
-    }
-
-    fn since(&self, generation: &Generation) -> Index {
-        generation.since::<S>()
-    }
-
-    fn hear(
-        &self,
-        search: &mut Search,
-        config: &Config,
-        answer: Option<String>,
-    ) -> Option<Generation> {
-        search.hear::<S>(config, answer)
-    }
-}
-
 /// A member that runs.
 pub(super) trait AnyMember: Send {
     /// Takes the bytes of a packet. Returns it if its signatures must be checked. Without `has_room`, messages of Raft count as lost.
@@ -159,7 +88,8 @@ pub(super) trait AnyMember: Send {
         from: (ConnectionId, Option<Role>),
         body: &[u8],
     ) -> Result<(), frame::Error>;
-    fn done(&mut self, now: Now, done: Written);
+    /// Takes a report of the disk. Returns whether it needs a turn for that.
+    fn done(&mut self, now: Now, done: Written) -> bool;
     /// Makes the next turn look at the time.
     fn tick(&mut self);
     /// Frees the room that its log no longer uses, and says what remains.
@@ -169,6 +99,8 @@ pub(super) trait AnyMember: Send {
     fn hand_over(&mut self);
     /// Handles what has arrived. The nodes of the `silent` members are not heard. Returns `false` once it has handed over.
     fn turn(&mut self, now: Now, may: Allowance, silent: Members) -> Result<bool, Stopped>;
+    /// Whether it leads, and neither what has arrived since its last turn nor a receipt for its log lets it do anything.
+    fn can_wait(&self) -> bool;
     /// What it has wanted since the last call.
     fn wants(&mut self, now: Now, out: &mut Vec<Action<Encoded>>);
     /// Ends the wait of all clients of normal commands.
@@ -237,6 +169,8 @@ struct ScheduledMember<S: Service<Command: Codec>> {
     has_swollen: bool,
     /// Whether its node has had an epoch end to shorten its log.
     was_shortened: bool,
+    /// Whether its epoch has opened with critical commands of clients.
+    has_critical_commands: bool,
     /// From when on it may wish an epoch to end. `None` while too many nodes are silent.
     wishes_from: Option<Instant>,
     may_wish: bool,
@@ -247,6 +181,8 @@ struct ScheduledMember<S: Service<Command: Codec>> {
     /// For how long its timers may wait.
     slack: Span,
     skipping: Skipping,
+    /// How many acknowledgements must arrive before it [needs a turn](AnyMember::can_wait).
+    missing: usize,
 }
 
 impl<S: Service<Command: Codec>> ScheduledMember<S> {
@@ -353,8 +289,19 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
         self.served.member.hear_own(now, request, &mut self.served.effects);
     }
 
-    fn done(&mut self, now: Now, done: Written) {
-        self.served.written(now, done);
+    fn done(&mut self, now: Now, done: Written) -> bool {
+        let only_follows = self.served.member.steady.is_some()
+            && self.served.inbox.events.is_empty()
+            && !self.raft().leads();
+        match done {
+            Written::Log(Done::Persisted(receipt)) if only_follows => {
+                !self.served.member.acknowledge(now, receipt)
+            }
+            done => {
+                self.served.written(now, done);
+                true
+            }
+        }
     }
 
     fn tick(&mut self) {
@@ -393,6 +340,20 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
 
     fn turn(&mut self, now: Now, may: Allowance, silent: Members) -> Result<bool, Stopped> {
         self.take_turn(now, may, silent)
+    }
+
+    fn can_wait(&self) -> bool {
+        let events = &self.served.inbox.events;
+        let is_acknowledgement = |event: &driver::Event<S>| match event {
+            driver::Event::Member(_, it) => {
+                matches!(it.header.message, Message::Matched { term, .. } if term == self.raft().term())
+            }
+            _ => false,
+        };
+        events.len() < self.missing
+            && self.served.member.steady.is_some()
+            && self.served.effects.is_empty()
+            && events.iter().all(is_acknowledgement)
     }
 
     fn wants(&mut self, now: Now, out: &mut Vec<Action<Encoded>>) {
@@ -496,7 +457,7 @@ impl<S: Service<Command: Codec>> AnyMember for ScheduledMember<S> {
             (self.served.member.group().opening(), self.served.member.group().replica());
         let is_used = || {
             (S::MEASURES_TIME && replica.state().due().is_some())
-                || opening.commands.iter().any(|it| it.client != ClientId::ZERO)
+                || self.has_critical_commands
                 || replica.raft().log().last().index.above(opening.end.entry.index) > LONG_EPOCH
                 || self.was_shortened
         };

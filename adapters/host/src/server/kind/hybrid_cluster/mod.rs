@@ -203,9 +203,12 @@ impl HybridClusterNode {
                         Carried::Question(LIVES) => self.tell_lives(node),
                         Carried::Answer(LIVES) => self.hear_lives(node, bytes),
                         _ => {
-                            let wanted = self.groups.get_mut(group).and_then(|it| {
-                                it.receive(io, &mut self.out, node, (carried, bytes))
-                            });
+                            let wanted = self.groups.receive(
+                                io,
+                                &mut self.out,
+                                node,
+                                (group, carried, bytes),
+                            );
                             wanted.into_iter().for_each(|it| {
                                 self.port.verification.offer(io, (id, from), it, bytes.len())
                             });
@@ -391,6 +394,10 @@ impl Node for HybridClusterNode {
             Event::Durable(Durable::Shared(Ok(Shared { asides, recalled, lines, .. }))) => {
                 io.outputs.extend(lines.into_iter().map(Output::Log));
                 self.out.journal.durable += asides as u64;
+                // So slow a write has gathered enough work, and what misses the next one would wait as long again.
+                if io.disks.last_shared_write >= groups::PACE_OF_BATCHES {
+                    self.turn_at = io.now.mono;
+                }
                 for (group, records) in recalled.into_iter().filter(|_| !self.must_stop) {
                     if let Some(replica) = self.groups.get_mut(group) {
                         replica.recall(io, &mut self.out, records);
@@ -422,7 +429,7 @@ impl Node for HybridClusterNode {
         if !self.has_news {
             self.turn(io)?;
             let round_trip = || self.out.round_trips.usual(self.nodes);
-            self.turn_at = io.now.mono.after(self.groups.pace(round_trip));
+            self.turn_at = io.now.mono.after(self.groups.pace(io.now.mono, round_trip));
         }
         let is_done = !self.has_news && !self.is_signing;
         Ok(!(self.must_stop && is_done && self.groups.iter().all(|it| it.1.has_ended())))

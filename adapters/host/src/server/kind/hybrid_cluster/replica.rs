@@ -1,5 +1,7 @@
 //! The life of one replica: it waits for its first generation, runs, and is recovered anew when its members change.
 
+mod wants;
+
 use super::member::{Allowance, AnyMember, Encoded, Recipe};
 use super::origin::{Origin, Seating};
 use super::outlet::Outlet;
@@ -7,10 +9,8 @@ use super::port::Unchecked;
 use super::roll_call::Clearance;
 use crate::config::hybrid::Config;
 use crate::config::hybrid_cluster::LEAST;
-use crate::group::hybrid::served::{Action, Said, Written};
-use crate::group::hybrid::{
-    AllAccepted, Generation, LogPacket, MEMBERS_CHANGED, Search, StartError,
-};
+use crate::group::hybrid::served::{Said, Written};
+use crate::group::hybrid::{AllAccepted, Generation, MEMBERS_CHANGED, Search, StartError};
 use crate::group::hybrid_cluster::annex::Life;
 use crate::group::hybrid_cluster::site::Site;
 use crate::group::hybrid_cluster::wire::{Carried, Standing};
@@ -22,9 +22,7 @@ use crate::start::hybrid_cluster::Seat;
 use crate::start::lasting::Lasting as _;
 use crate::storage::asides::Records;
 use crate::storage::hybrid_replica::{Place, Store, Stored};
-use crate::storage::records::Record;
 use crate::storage::shared_log::Task;
-use crate::storage::store;
 use crate::wire::connect::link_patience;
 use quorate::id::{GroupId, Members, Slot};
 use quorate::time::{Instant, Span};
@@ -35,8 +33,6 @@ use std::sync::Arc;
 /// The pause between two questions for a newer generation, and how long a node has for its answer.
 const BETWEEN: Span = Span::millis(100);
 const WITHIN: Span = Span::secs(1);
-/// How much a member may want to say while its promise is written. More counts as lost.
-const UNSAID: usize = 4_096;
 
 enum Stage {
     /// It has its records, and has not started.
@@ -75,6 +71,8 @@ pub(super) struct Replica {
     /// The members in it, and the id of the node at each slot.
     members: Members,
     names: Names,
+    /// The nodes of the other members.
+    other_nodes: Members,
     /// For the directory: the configuration in a generation that has just begun.
     pub(super) entered: Option<Box<(u32, Config)>>,
     /// The same for a node that lies, in demonstrations and tests.
@@ -120,6 +118,7 @@ impl Replica {
             generation: None,
             members: Members::NONE,
             names: Names::default(),
+            other_nodes: Members::NONE,
             entered: None,
             lies_as: None,
             seeking: None,
@@ -159,6 +158,7 @@ impl Replica {
         self.member_mut().into_iter().for_each(|it| it.reconfigure(&site.config, &site.names));
         self.origin = Origin::Directory(Box::new(site));
         self.seating = Seating::of(&self.origin);
+        self.find_other_nodes();
         self.seeking = None;
     }
 
@@ -248,6 +248,7 @@ impl Replica {
         self.store.begin(&mut out.journal, generation.number(), (voters, since));
         (self.stage, self.members, self.names, self.written) =
             (Stage::Runs(member), members, names, out.journal.issued);
+        self.find_other_nodes();
         self.lies_as = out.liar.is_some().then(|| Box::new(config.clone()));
         self.entered = self.site().is_none().then(|| Box::new((generation.number(), config)));
         Ok(())
@@ -262,9 +263,10 @@ impl Replica {
         self.seating.planned.is_some() && self.seating.nodes.iter().take(count).all(Option::is_some)
     }
 
-    fn other_nodes(&self) -> Members {
+    fn find_other_nodes(&mut self) {
         let others = self.member().map(|it| self.members.without(it.raft().config().me));
-        others.unwrap_or_default().iter().filter_map(|it| self.node_at(it)).collect()
+        self.other_nodes =
+            others.unwrap_or_default().iter().filter_map(|it| self.node_at(it)).collect();
     }
 
     /// The members at these nodes.
@@ -411,13 +413,9 @@ impl Replica {
         }
         self.seek(io, out);
         let silent = if silent.is_empty() { silent } else { self.members_at(silent) };
-        let may = Allowance { timing: out.round_trips.timing(|| self.other_nodes()), ..may };
+        let may = Allowance { timing: out.round_trips.timing(|| self.other_nodes), ..may };
+        self.report_durable(io, out);
         if let Stage::Runs(member) = &mut self.stage {
-            for (_, done) in
-                self.awaited.drain(..self.awaited.partition_point(|it| it.0 <= out.journal.durable))
-            {
-                member.done(io.now, done);
-            }
             match member.turn(io.now, may, silent) {
                 Ok(true) => self.perform(io, out),
                 Ok(false) => self.end(io, out, Stage::Ended),
@@ -440,11 +438,7 @@ impl Replica {
                 Stopped(format!("group {}: {}", self.group, why.0))
             });
         }
-        if self.promised <= out.journal.durable {
-            let mut unsaid = take(&mut self.unsaid);
-            unsaid.drain(..).for_each(|(generation, it)| self.say(io, out, generation, it));
-            self.unsaid = unsaid;
-        }
+        self.say_all(io, out);
         Ok(())
     }
 
@@ -452,81 +446,6 @@ impl Replica {
         self.accepted = self.member_mut().map(|it| it.end(io.now)).unwrap_or_default();
         self.perform(io, out);
         (self.stage, self.awaited) = (next, VecDeque::new());
-    }
-
-    /// Gives the log what the member has to write, and keeps what it has to say.
-    fn perform(&mut self, io: &mut Io, out: &mut Outlet) {
-        let mut wants = take(&mut out.wants);
-        let generation = self.generation.unwrap_or(0);
-        let before = out.journal.issued;
-        self.member_mut().into_iter().for_each(|it| it.wants(io.now, &mut wants));
-        for want in wants.drain(..) {
-            let (store, journal, mut done) = (&mut self.store, &mut out.journal, None);
-            match want {
-                Action::Say(_)
-                    if self.promised > journal.durable && self.unsaid.len() >= UNSAID => {}
-                Action::Say(said) => self.unsaid.push((generation, said)),
-                Action::Log(task) => {
-                    if let store::Task::Write { record, .. } = &task {
-                        out.own.log_budget.count(record);
-                    }
-                    done = store.log(journal, task).map(Written::Log);
-                }
-                Action::Council(task) => {
-                    done = store.council(journal, generation, task).map(Written::Council)
-                }
-                Action::Divergence(task) => {
-                    done = store.divergence(journal, task).map(Written::Divergence)
-                }
-                Action::Record(record) => {
-                    let is_promise = record.is_promise();
-                    store.record(journal, record);
-                    self.promised = if is_promise { journal.issued } else { self.promised };
-                }
-                Action::Line(line) => io
-                    .outputs
-                    .extend(out.observer.line(io.now.mono, self.group, line).map(Output::Log)),
-                // The events say the same.
-                Action::Told(_) => {}
-                Action::Accuse(by, evidence) => {
-                    let (node, name) = (self.node_at(by), self.names.of(by));
-                    if node.is_some_and(|it| out.accuse(it)) {
-                        io.warn(format!("{name} is proved to lie, first in group {}", self.group));
-                        io.disks
-                            .records
-                            .waiting
-                            .extend(evidence.map(|it| Record::Evidence(it, name)));
-                    }
-                }
-            }
-            self.awaited.extend(done.map(|it| (out.journal.issued, it)));
-        }
-        out.wants = wants;
-        if out.journal.issued > before {
-            self.written = out.journal.issued;
-        }
-    }
-
-    pub(super) fn say(&self, io: &mut Io, out: &mut Outlet, generation: u32, said: Said<Encoded>) {
-        let mut send = |to: Members, parts: &[&[u8]], is_bulk| {
-            let liar = out.liar.as_mut().zip(self.lies_as.as_ref());
-            let lies = liar.map(|(lie, config)| lie(config, to, &parts.concat()));
-            let mut pass_on = |to: Members, parts: &[&[u8]]| {
-                let nodes = to.iter().filter_map(|it| self.node_at(it)).collect();
-                out.send_parts(nodes, self.group, Carried::Packet(generation), parts, is_bulk);
-            };
-            match lies {
-                None => pass_on(to, parts),
-                Some(all) => all.iter().for_each(|(to, bytes)| pass_on(*to, &[bytes])),
-            }
-        };
-        match said {
-            Said::Packet(to, (bytes, is_bulk)) => send(to, &[&bytes], is_bulk),
-            Said::Log(to, frame) => LogPacket::of(&frame).with_parts(|it| send(to, it, false)),
-            Said::Frame(to, frame) => io.reply(ConnectionId::new(to), frame),
-            Said::Reply(reply) => out.replies.push((self.group, reply)),
-            Said::Draft(draft) => out.drafts.push(((self.group, generation), draft)),
-        }
     }
 
     /// Ends the replica, because the directory no longer has it here. Returns whether changes stay on the disk that the group may lack.
@@ -563,12 +482,6 @@ impl Replica {
 
     pub(super) const fn has_ended(&self) -> bool {
         !matches!(self.stage, Stage::Runs(_))
-    }
-
-    /// The number of the record for which it waits, if it does.
-    pub(super) fn awaits(&self, durable: u64) -> Option<u64> {
-        let promise = Some(self.promised).filter(|it| *it > durable);
-        self.awaited.front().map(|it| it.0).into_iter().chain(promise).min()
     }
 
     /// As [`AnyMember::deadlines`].

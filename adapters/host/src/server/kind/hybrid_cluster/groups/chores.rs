@@ -3,7 +3,7 @@
 //! Messages finish work, while each of these turns may cause more messages. So only these are limited. A turn of
 //! thousands of groups would take so long that the other nodes would take this one for silent, and that wakes thousands of groups there.
 
-use super::{DIRECTORY, Groups, Replica};
+use super::{DIRECTORY, Groups, Io, Outlet, Replica, requeue};
 use quorate::time::{Now, Span};
 
 /// How often each group takes a turn although it is idle. It then saves what it has applied, and looks at the clocks.
@@ -19,6 +19,25 @@ impl Groups {
     pub(in super::super) fn tell_all(&mut self) {
         self.stirred.insert(DIRECTORY);
         self.all.keys().for_each(|it| self.untold.join(*it));
+    }
+
+    /// Lets the groups go on whose records have become durable. Returns how many of them need no turn for that.
+    pub(super) fn acknowledge(&mut self, io: &mut Io, out: &mut Outlet) -> usize {
+        let mut acknowledged = 0;
+        while let Some(&(_, group)) = self.awaited.first().filter(|it| it.0 <= out.journal.durable)
+        {
+            self.awaited.pop_first();
+            let Some(entry) = self.all.get_mut(&group) else { continue };
+            entry.awaits = None;
+            if !self.stirred.contains(&group) && entry.replica.acknowledge(io, out) {
+                let next = entry.replica.awaits(out.journal.durable);
+                requeue(&mut self.awaited, group, &mut entry.awaits, next);
+                acknowledged += 1;
+            } else {
+                self.stirred.insert(group);
+            }
+        }
+        acknowledged
     }
 
     /// Adds the groups that are due to those that have messages. The directory never waits.

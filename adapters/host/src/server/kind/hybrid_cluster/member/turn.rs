@@ -6,9 +6,9 @@ use crate::group::hybrid::GroupHolder as _;
 use crate::group::raft::driver::Event;
 use crate::logging::{Level, Line};
 use crate::service::Service;
-use quorate::__private::wiring::{late_followers, left_behind};
+use quorate::__private::wiring::{late_followers, left_behind, missing_acknowledgements};
 use quorate::codec::Codec;
-use quorate::id::{GroupId, Members};
+use quorate::id::{ClientId, GroupId, Members};
 use quorate::quorum;
 use quorate::time::{Instant, Now, Span};
 use std::mem::take;
@@ -61,6 +61,8 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
             let core = self.served.member.node.driver.core_mut().inner_mut();
             core.count_as_heartbeat(now.mono, last, &mut self.skipping);
         }
+        self.missing =
+            if may.thrift && is_steady { missing_acknowledgements(self.raft()) } else { 0 };
         self.has_changed = !is_steady || self.raft().commit() != commit;
         self.slack = self.slack_of(may, is_steady);
         self.watch(now, silent, may.doubt || self.is_swept || self.is_busy());
@@ -142,6 +144,8 @@ impl<S: Service<Command: Codec>> ScheduledMember<S> {
         self.served.member.propose_gathered(now, awaited, &mut self.served.effects);
         self.served.member.watch_turn(now.mono);
         self.served.member.note_steady();
+        let opening = self.served.member.group().opening();
+        self.has_critical_commands = opening.commands.iter().any(|it| it.client != ClientId::ZERO);
         Ok(goes_on)
     }
 
