@@ -135,6 +135,7 @@ impl Gate {
                 theirs.or(mine)
             }
             (true, false) => mine, // The peer has only a proposal.
+            _ if self.keeps_identity() => mine,
             _ => mine.into_iter().chain(theirs).min(),
         };
         self.has_changed |= self.me.identity != mine;

@@ -15,9 +15,10 @@
 //!    those of each later leader (`first_entries.rs`).
 //! 5. This founder has kept the identity that it took last for long enough to elect a leader. Otherwise it would go back and forth
 //!    between two first leaders that cannot reach each other. That time doubles with each change. It is twice as long if the node
-//!    has no entry, so that two founders without entries do not keep exchanging their identities.
+//!    has no entry, so that two founders without entries do not keep exchanging their identities. Until it is over, the founder does
+//!    not return to the smaller identity of a member that it knows either. Two such members would hold each other back.
 //!
-//! A node that has applied an entry takes the smaller identity of a node of the [same log](Gate::has_same_log), if 3 and 4 hold. Members
+//! Two nodes that have applied entries of the [same log](Gate::has_same_log) take the smaller identity, if 3 and 4 hold. Members
 //! that know each other do that at once, but the roster gains the founders one by one. Without this rule, a first leader that returns
 //! meanwhile would pass its identity only to those in the roster, and then neither side might have a quorum.
 
@@ -95,11 +96,7 @@ impl Gate {
     /// Whether this node may take the identity of a peer, as far as the peer's description tells.
     fn may_follow<A>(&self, book: &Book<A>, peer: &Description) -> bool {
         let (Some(mine), Some(theirs)) = (self.me.identity, peer.identity) else { return false };
-        let may_take = if book.page.as_of == Index::ZERO {
-            theirs != mine
-        } else {
-            theirs < mine && self.beginning.terms.first() > Term::ZERO
-        };
+        let may_take = if book.page.as_of == Index::ZERO { theirs != mine } else { theirs < mine };
         may_take && self.me.is_founded && peer.is_founded && peer.founders == self.me.founders
     }
 
@@ -121,6 +118,11 @@ impl Gate {
         book.others().map(|(_, it)| it).filter(move |it| may_follow(&it.node))
     }
 
+    /// Whether this founder has applied nothing, and has taken its identity too recently to take a smaller one.
+    pub(super) fn keeps_identity(&self) -> bool {
+        self.beginning.applied_term == Term::ZERO && self.beginning.now < self.beginning.keeps_until
+    }
+
     /// The disks of other founders that this node has met.
     fn met(&self) -> impl Iterator<Item = MemberId> {
         self.kept
@@ -135,9 +137,20 @@ impl Gate {
     }
 
     /// Whether the log of a node that knows these members begins with the same entry as this node's. A timestamp alone does not tell,
-    /// because two groups without wall clocks may begin with the same one.
-    pub fn has_same_log(&self, progress: &Progress, known: &[MemberId]) -> bool {
-        self.beginning.terms.begins_like(&progress.first_terms) && self.is_acquainted(known)
+    /// because two groups without wall clocks may begin with the same one. A node that has started from a snapshot does not know its first
+    /// entry. Then each must know the other's disk, which a recovered or restored node does not.
+    pub fn has_same_log<A>(
+        &self,
+        book: &Book<A>,
+        (by, progress): (&Description, &Progress),
+        known: &[MemberId],
+    ) -> bool {
+        match self.beginning.terms.begins_like(&progress.first_terms) {
+            Some(is_alike) => is_alike && self.is_acquainted(known),
+            None => {
+                known.contains(&self.me.node) && self.known_members(book).any(|it| it == by.node)
+            }
+        }
     }
 
     /// Takes the identity of a node that knows these members, if the rules of this module hold. Returns whether it has.
@@ -155,7 +168,7 @@ impl Gate {
         let has_reason = if book.page.as_of == Index::ZERO {
             self.is_overtaken(by, progress, known)
         } else {
-            self.has_same_log(progress, known)
+            progress.has_applied && self.has_same_log(book, (by, progress), known)
         };
         let follows = self.may_follow(book, by)
             && has_reason

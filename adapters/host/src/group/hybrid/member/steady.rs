@@ -56,7 +56,8 @@ impl<S: Service<Command: Codec>, M: GroupHolder<S>, H: Host> HybridMember<S, M, 
         let progress = |it: &Self| (it.group().replica().applied().entry, it.group().deadline());
         let before = progress(self);
         self.node.driver.take_report(now, Done::Persisted(receipt), &mut self.node.host);
-        self.node.driver.core().inner().needs_only_raft() && progress(self) == before
+        self.steady = self.steady.filter(|_| self.node.driver.core().inner().needs_only_raft());
+        self.steady.is_some() && progress(self) == before
     }
 
     /// As [`turn`](Self::turn). `None` if a whole turn must follow.
