@@ -1,5 +1,6 @@
 //! A first leader whose entries have reached no other founder.
 
+mod apart;
 mod erased;
 mod two_identities;
 
