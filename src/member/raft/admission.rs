@@ -157,9 +157,9 @@ impl<S: State> Raft<S> {
         let Some(link) = self.links.to.get_mut(&node).filter(|it| it.answered <= to.serial) else {
             return;
         };
-        let has_same_log = standing.as_ref().is_some_and(|(progress, known)| {
-            self.gate.has_same_log(&self.book, (by, progress), known)
-        });
+        let has_same_log = standing
+            .as_ref()
+            .is_some_and(|(progress, known)| self.gate.has_same_log(progress, known));
         link.answered = to.serial;
         link.is_foreign = *has_applied && *refusal == Some(Refusal::OtherGroup) && !has_same_log;
         self.note_stored(cx);

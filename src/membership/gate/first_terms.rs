@@ -23,10 +23,9 @@ impl FirstTerms {
         self.0[0].0
     }
 
-    /// Whether one leader has written the first entries of both logs. `None` if one of these is unknown.
-    pub(super) fn begins_like(&self, other: &Self) -> Option<bool> {
-        let are_known = self.first() > Term::ZERO && other.first() > Term::ZERO;
-        are_known.then(|| self.0[0] == other.0[0])
+    /// Whether the first entries of both logs are known, and one leader has written them.
+    pub(super) fn begins_like(&self, other: &Self) -> bool {
+        self.first() > Term::ZERO && self.0[0] == other.0[0]
     }
 
     /// For each term in both lists, whether one leader has written it.

@@ -137,20 +137,10 @@ impl Gate {
     }
 
     /// Whether the log of a node that knows these members begins with the same entry as this node's. A timestamp alone does not tell,
-    /// because two groups without wall clocks may begin with the same one. A node that has started from a snapshot does not know its first
-    /// entry. Then each must know the other's disk, which a recovered or restored node does not.
-    pub fn has_same_log<A>(
-        &self,
-        book: &Book<A>,
-        (by, progress): (&Description, &Progress),
-        known: &[MemberId],
-    ) -> bool {
-        match self.beginning.terms.begins_like(&progress.first_terms) {
-            Some(is_alike) => is_alike && self.is_acquainted(known),
-            None => {
-                known.contains(&self.me.node) && self.known_members(book).any(|it| it == by.node)
-            }
-        }
+    /// because two groups without wall clocks may begin with the same one. Acquaintance alone does not tell either, because founders that
+    /// have met may end up in two groups. So a node that has started from a snapshot cannot show this.
+    pub fn has_same_log(&self, progress: &Progress, known: &[MemberId]) -> bool {
+        self.beginning.terms.begins_like(&progress.first_terms) && self.is_acquainted(known)
     }
 
     /// Takes the identity of a node that knows these members, if the rules of this module hold. Returns whether it has.
@@ -168,7 +158,7 @@ impl Gate {
         let has_reason = if book.page.as_of == Index::ZERO {
             self.is_overtaken(by, progress, known)
         } else {
-            progress.has_applied && self.has_same_log(book, (by, progress), known)
+            progress.has_applied && self.has_same_log(progress, known)
         };
         let follows = self.may_follow(book, by)
             && has_reason
