@@ -21,7 +21,9 @@ impl Replica {
         let before = out.journal.issued;
         self.member_mut().into_iter().for_each(|it| it.wants(io.now, &mut wants));
         for want in wants.drain(..) {
-            let (store, journal, mut done) = (&mut self.store, &mut out.journal, None);
+            let store = &mut self.store;
+            let journal = &mut out.journal;
+            let mut done = None;
             match want {
                 Action::Say(_)
                     if self.promised > journal.durable && self.unsaid.len() >= UNSAID => {}
