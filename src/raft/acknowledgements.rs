@@ -10,7 +10,7 @@ use crate::id::{Members, Slot};
 
 impl Raft {
     /// How many further acknowledgements this member needs at least before it can commit or send anything. Until then, its own write
-    /// changes nothing either. Zero if any input may matter. A leader that tells each commit at once must not go by this.
+    /// changes nothing either. Zero if any input may matter. The count holds only for a leader that defers its commit notices.
     pub(crate) fn missing_acknowledgements(&self) -> usize {
         let Role::Leader(leading) = &self.role else { return 0 };
         let last = self.log.last().index;

@@ -7,7 +7,8 @@
 //!    it. Until then founders take the smallest of the random numbers that they hear from each other. A leader
 //!    with an empty log takes a number of its own, and with its first entry a founder takes that leader's identity.
 //! 2. Two members with different identities belong to one group only if each knows the incarnation of the
-//!    other. Then both take the smaller identity. Otherwise they refuse each other, and compare their logs (`overtaken.rs`).
+//!    other. Then both take the smaller identity, unless one has applied nothing and has just taken its present one. Members that do
+//!    not know each other refuse each other, and compare their logs. `overtaken.rs` has both of these rules.
 //! 3. A node that has joined takes the identity of the first member that accepts it. A group that version 0.1
 //!    founded has none until a newer program leads it.
 //! 4. A founder whose first entries were never committed takes the identity with which the other founders went on (`overtaken.rs`).

@@ -394,7 +394,7 @@ impl Node for HybridClusterNode {
             Event::Durable(Durable::Shared(Ok(Shared { asides, recalled, lines, .. }))) => {
                 io.outputs.extend(lines.into_iter().map(Output::Log));
                 self.out.journal.durable += asides as u64;
-                // So slow a write has gathered enough work, and what misses the next one would wait as long again.
+                // After a slow write the node takes a turn before the next write begins. Entries that miss that write wait for two.
                 if io.disks.last_shared_write >= groups::PACE_OF_BATCHES {
                     self.turn_at = io.now.mono;
                 }

@@ -1,6 +1,6 @@
-//! The turns that no message asks for: timers, sweeps, and news about other nodes.
+//! The turns that no message asks for: timers, sweeps, news about other nodes, and reports of the disk.
 //!
-//! Messages finish work, while each of these turns may cause more messages. So only these are limited. A turn of
+//! Messages and reports finish work, while each of the other turns may cause more messages. So only those are limited. A turn of
 //! thousands of groups would take so long that the other nodes would take this one for silent, and that wakes thousands of groups there.
 
 use super::{DIRECTORY, Groups, Io, Outlet, Replica, requeue};
@@ -21,7 +21,8 @@ impl Groups {
         self.all.keys().for_each(|it| self.untold.join(*it));
     }
 
-    /// Lets the groups go on whose records have become durable. Returns how many of them need no turn for that.
+    /// Tells each group which of its records have become durable. A steady follower acknowledges its entries at once, and any other
+    /// member gets a turn. Returns how many followers have needed no turn.
     pub(super) fn acknowledge(&mut self, io: &mut Io, out: &mut Outlet) -> usize {
         let mut acknowledged = 0;
         while let Some(&(_, group)) = self.awaited.first().filter(|it| it.0 <= out.journal.durable)
