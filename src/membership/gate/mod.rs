@@ -6,9 +6,7 @@
 //! 1. A founder whose log is empty takes the identity of the first member of an existing group that accepts
 //!    it. Until then founders take the smallest of the random numbers that they hear from each other. A leader
 //!    with an empty log takes a number of its own, and with its first entry a founder takes that leader's identity.
-//! 2. Two members with different identities belong to one group only if each knows the incarnation of the
-//!    other. Then both take the smaller identity, unless one has applied nothing and has just taken its present one. Members that do
-//!    not know each other refuse each other, and compare their logs. `overtaken.rs` has both of these rules.
+//! 2. Two members with different identities refuse each other. `identity.rs` has the reason, and the exception for older groups.
 //! 3. A node that has joined takes the identity of the first member that accepts it. A group that version 0.1
 //!    founded has none until a newer program leads it.
 //! 4. A founder whose first entries were never committed takes the identity with which the other founders went on (`overtaken.rs`).
@@ -48,6 +46,7 @@ mod encoding;
 mod first_entries;
 mod first_terms;
 mod founding;
+mod identity;
 mod introductions;
 mod overtaken;
 mod strict;
@@ -62,7 +61,6 @@ pub use overtaken::Progress;
 
 use crate::StateMachine;
 use crate::bounded::{List, Map};
-use crate::codec::digest;
 use crate::id::{EntryId, Incarnation, Index, NodeId, Slot};
 use crate::limits::{MOST, by_backend};
 use crate::membership::roster::MemberId;
@@ -282,7 +280,7 @@ impl Gate {
     /// Gives the group of a first leader an identity that no other first leader has. A founder that has lost its disk can elect two
     /// leaders of one term, and their logs must never meet.
     fn lead_first(&mut self) {
-        self.me.identity = self.number.map(|own| digest(&own.to_le_bytes()));
+        self.me.identity = self.number.map(identity::of_first_leader);
         (self.has_changed, self.asks_others) = (true, true);
         self.keep_identity();
     }

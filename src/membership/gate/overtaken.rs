@@ -10,17 +10,16 @@
 //!    group. Then it must know no other incarnation of this founder, and this founder must be unable to replace a committed
 //!    entry there: its log is empty, or ends before the term of the node's first entry or of one that the node has applied.
 //! 3. No founder that this one has met has another incarnation now. Such a founder has forgotten its votes. In a strict founding
-//!    only one of its disks has voted, so it is enough that the node knows this founder.
+//!    only one of its disks has voted, so it is enough that the node knows this founder. It is also enough that each of the two has the
+//!    other in its roster. Otherwise a first leader could not return once its group has replaced a disk.
 //! 4. One leader has written each term that both logs have, as far as their [`FirstTerms`] tell. The driver compares the entries with
 //!    those of each later leader (`first_entries.rs`).
 //! 5. This founder has kept the identity that it took last for long enough to elect a leader. Otherwise it would go back and forth
 //!    between two first leaders that cannot reach each other. That time doubles with each change. It is twice as long if the node
-//!    has no entry, so that two founders without entries do not keep exchanging their identities. Until it is over, the founder does
-//!    not return to the smaller identity of a member that it knows either. Two such members would hold each other back.
+//!    has no entry, so that two founders without entries do not keep exchanging their identities.
 //!
-//! Two nodes that have applied entries of the [same log](Gate::has_same_log) take the smaller identity, if 3 and 4 hold. Members
-//! that know each other do that at once, but the roster gains the founders one by one. Without this rule, a first leader that returns
-//! meanwhile would pass its identity only to those in the roster, and then neither side might have a quorum.
+//! Two nodes that have applied entries of the [same log](Gate::has_same_log) take the smaller identity, if 3 and 4 hold. One log has two
+//! identities only if an earlier release took part in the founding (`identity.rs`). Without this rule, neither side might have a quorum.
 
 use super::{Book, Description, Entry, FirstTerms, Gate};
 use crate::StateMachine;
@@ -118,11 +117,6 @@ impl Gate {
         book.others().map(|(_, it)| it).filter(move |it| may_follow(&it.node))
     }
 
-    /// Whether this founder has applied nothing, and has taken its identity too recently to take a smaller one.
-    pub(super) fn keeps_identity(&self) -> bool {
-        self.beginning.applied_term == Term::ZERO && self.beginning.now < self.beginning.keeps_until
-    }
-
     /// The disks of other founders that this node has met.
     fn met(&self) -> impl Iterator<Item = MemberId> {
         self.kept
@@ -154,7 +148,7 @@ impl Gate {
             let says = self.founders_said.get(&id.node).map(|it| &it.node);
             known.iter().find(|it| it.node == id.node).or(says).is_none_or(|it| *it == id)
         };
-        let is_strictly_known = self.is_strict && known.contains(&self.me.node);
+        let is_known = known.contains(&self.me.node) && (self.is_strict || book.knows(by.node));
         let has_reason = if book.page.as_of == Index::ZERO {
             self.is_overtaken(by, progress, known)
         } else {
@@ -162,7 +156,7 @@ impl Gate {
         };
         let follows = self.may_follow(book, by)
             && has_reason
-            && (self.met().all(is_the_same) || is_strictly_known)
+            && (self.met().all(is_the_same) || is_known)
             && self.beginning.terms.agreement(&progress.first_terms).all(|it| it);
         if follows {
             let it = &mut self.beginning;

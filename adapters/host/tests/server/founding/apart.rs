@@ -134,6 +134,17 @@ fn two_groups_whose_founders_have_met_stay_apart() {
     }
 }
 
+/// Each leader enters the disk of the other one into its roster, although they have never shared an entry.
+#[test]
+fn two_groups_whose_leaders_have_met_before_the_founding_stay_apart() {
+    for seed in [0, 20] {
+        let mut world = two_groups_whose_founders_have_met(seed, 3);
+        stay_apart(&mut world);
+        assert_eq!(world.live(), [1, 2, 3, 4], "seed {seed}:\n{}", world.logs());
+        assert_eq!(world.leaders(GROUP).len(), 2, "seed {seed}:\n{}", world.logs());
+    }
+}
+
 /// Nodes 1 and 3 meet, and node 3 goes down. Nodes 1, 2 and 4 found a group. Nodes 2 and 4 are erased, and found a second group with
 /// node 5. Node 3 becomes a member of that one, but reaches only its leader. Then it reaches node 1 too, and at last all meet.
 fn meet_a_survivor_again(seed: u8, survivor_restarts: bool) {

@@ -50,8 +50,7 @@ fn four_founders_form_one_group_whenever_their_first_leader_returns() {
 
 /// Node 2 leads first, and has the smaller identity. Node 5 misses its return, and has only nodes 1 and 2 in its roster. The others
 /// compact their logs. Then nodes 3, 4 and 5 must serve without those two.
-#[test]
-fn a_founder_that_was_away_takes_the_identity_that_the_others_have_taken() {
+fn return_after_the_identity_has_changed(others_restart: bool) {
     let (mut world, all) = (World::new(Kind::Raft.founders(5)), [1, 2, 3, 4, 5]);
     for (id, millis) in [(1, 1_000), (2, 150), (3, 1_000), (4, 500), (5, 1_000)] {
         let computer = Computer::new(id);
@@ -71,11 +70,24 @@ fn a_founder_that_was_away_takes_the_identity_that_the_others_have_taken() {
     (1..=60).for_each(|client| assert!(world.grants(leader, client, client)));
     world.pass(500);
     assert!(world[2].server.raft().unwrap().log().start().index > Index::ZERO);
+    if others_restart {
+        world.restart_each(1..=4);
+    }
     world.kill_each([1, 2]);
     world.cuts.clear();
     world.pass(10_000);
     let grants = (3..=5).any(|id| world.grants(id, 70, 70 + u64::from(id)));
     assert!(grants, "{}", world.logs());
+}
+
+#[test]
+fn a_founder_that_was_away_takes_the_identity_that_the_others_have_taken() {
+    return_after_the_identity_has_changed(false);
+}
+
+#[test]
+fn a_founder_that_was_away_takes_that_identity_after_the_others_have_restarted_from_snapshots() {
+    return_after_the_identity_has_changed(true);
 }
 
 /// The first leader returns at a random moment of the founding, over random links, while founders restart.
