@@ -2,6 +2,7 @@
 
 mod apart;
 mod erased;
+mod lasting_identity;
 mod two_identities;
 
 use quorate::id::{Index, Slot};

@@ -1,4 +1,4 @@
-//! A first leader returns while the others enter the founders into their roster. Those that it knows take its identity, if that is smaller.
+//! A first leader returns while the others enter the founders into their roster. It takes their identity, even if its own is smaller.
 
 use super::{
     Trouble, cut_off_first_leader, first_difference, link_only, run_until, start_with_timeout,
@@ -49,7 +49,7 @@ fn four_founders_form_one_group_whenever_their_first_leader_returns() {
 }
 
 /// Node 2 leads first, and has the smaller identity. Node 5 misses its return, and has only nodes 1 and 2 in its roster. The others
-/// compact their logs. Then nodes 3, 4 and 5 must serve without those two.
+/// compact their logs. Then nodes 3, 4 and 5 must serve without those two, so the return must not have changed the identity.
 fn return_after_the_identity_has_changed(others_restart: bool) {
     let (mut world, all) = (World::new(Kind::Raft.founders(5)), [1, 2, 3, 4, 5]);
     for (id, millis) in [(1, 1_000), (2, 150), (3, 1_000), (4, 500), (5, 1_000)] {
@@ -123,7 +123,7 @@ fn return_at_random(seed: u64) -> Result<(), String> {
 
 #[test]
 fn three_to_six_founders_form_one_group_whenever_their_first_leader_returns() {
-    // With the seeds from 23 on, a founder takes the identity of another one with the same log.
+    // With the seeds from 23 on, one log would get two identities if members that know each other took the smaller one.
     for seed in (0..8).chain([23, 27, 42, 57, 97]) {
         return_at_random(seed).unwrap_or_else(|why| panic!("seed {seed}:\n{why}"));
     }
