@@ -16,6 +16,7 @@ use super::run::{Machine, Plan, Report, run_with};
 use super::workload::Vault;
 use liar::{Liar, Lie, use_lie};
 use quorate::replica::Replica;
+use quorate_sim as _;
 
 /// A run whose faults end after this number of events.
 fn plan(events: u64) -> Plan {
