@@ -1,6 +1,8 @@
 //! Accepts or refuses the introduction of a peer, and remembers the peer's run.
 
-use super::{Book, Description, Gate, Greeting, MOST_PEERS, Objection, Refusal, Remembered, identity};
+use super::{
+    Book, Description, Gate, Greeting, MOST_PEERS, Objection, Refusal, Remembered, identity,
+};
 use crate::id::{Index, Slot};
 use crate::membership::roster::MemberId;
 
@@ -61,7 +63,8 @@ impl Gate {
         let (mine, theirs) = (self.me.identity, peer.identity);
         let differs = mine.is_some() && theirs.is_some() && mine != theirs;
         let is_known = knows_me && book.knows(peer.node);
-        let may_unite = is_known && !mine.into_iter().chain(theirs).any(identity::lasts);
+        let may_unite = is_known
+            && mine.zip(theirs).is_some_and(|(mine, theirs)| identity::may_unite(mine, theirs));
         match (self.me.is_founded, peer.is_founded) {
             (true, true) if differs && !may_unite => Err(Refusal::OtherGroup),
             // A node that has joined with other limits would have another state.
@@ -136,6 +139,7 @@ impl Gate {
                 theirs.or(mine)
             }
             (true, false) => mine, // The peer has only a proposal.
+            _ if self.keeps_identity() => mine,
             _ => mine.into_iter().chain(theirs).min(),
         };
         self.has_changed |= self.me.identity != mine;

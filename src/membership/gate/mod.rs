@@ -296,11 +296,11 @@ impl Gate {
         self.is_used
     }
 
-    /// Gives the group an identity if it has none: it was founded by a program that knew no identities. Only the
-    /// leader does this.
+    /// Gives the group an identity if it has none: it was founded by a program that knew no identities, or this node has lost
+    /// its identity. Only the leader does this.
     pub fn lead(&mut self) {
         if self.me.identity.is_none() && self.number.is_some() {
-            self.me.identity = self.number;
+            self.me.identity = self.number.map(identity::of_later_leader);
             self.has_changed = true;
             self.keep_identity();
         }

@@ -16,7 +16,8 @@
 //!    those of each later leader (`first_entries.rs`).
 //! 5. This founder has kept the identity that it took last for long enough to elect a leader. Otherwise it would go back and forth
 //!    between two first leaders that cannot reach each other. That time doubles with each change. It is twice as long if the node
-//!    has no entry, so that two founders without entries do not keep exchanging their identities.
+//!    has no entry, so that two founders without entries do not keep exchanging their identities. Until it is over, the founder does
+//!    not return to the smaller identity of a member that it knows either. Two such members would hold each other back.
 //!
 //! Two nodes that have applied entries of the [same log](Gate::has_same_log) take the smaller identity, if 3 and 4 hold. One log has two
 //! identities only if an earlier release took part in the founding (`identity.rs`). Without this rule, neither side might have a quorum.
@@ -115,6 +116,11 @@ impl Gate {
             self.founders_said.get(node).is_some_and(|peer| self.may_follow(book, peer))
         };
         book.others().map(|(_, it)| it).filter(move |it| may_follow(&it.node))
+    }
+
+    /// Whether this founder has applied nothing, and has taken its identity too recently to take a smaller one.
+    pub(super) fn keeps_identity(&self) -> bool {
+        self.beginning.applied_term == Term::ZERO && self.beginning.now < self.beginning.keeps_until
     }
 
     /// The disks of other founders that this node has met.

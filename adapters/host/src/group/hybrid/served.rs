@@ -204,7 +204,7 @@ impl<S: Service<Command: Codec>> ServedMember<S> {
                     out(Action::Say(Said::Log(to, frame)));
                 }
                 // The charter says who the members are.
-                Output::Connect(_) | Output::Disconnect => {}
+                Output::Connect(_) | Output::Disconnect | Output::CloseIncoming => {}
             }
         }
         drop(outputs);

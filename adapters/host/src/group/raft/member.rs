@@ -30,6 +30,8 @@ pub(crate) trait Host: Io {
     fn inquire(&mut self, book: &Book);
     /// Connects anew to all members, because this node has something else to say about itself.
     fn reconnect(&mut self, book: &Book);
+    /// Closes the connections that members have opened to this node.
+    fn close_incoming(&mut self);
     /// Drops the frames for members that this turn has output. While the log is empty, a host sends them only after the turn.
     fn recall(&mut self);
 }
@@ -167,7 +169,9 @@ impl<S: Service, M: Core<S>, H: Host> Participant<S, M, H> {
                 return Err(Stopped::for_good(why));
             }
         }
-        let (may_listen, events) = (self.may_listen(now), &mut inbox.events);
+        let has_left_identity = self.close_former_connections();
+        let may_listen = self.may_listen(now) && !has_left_identity;
+        let events = &mut inbox.events;
         events.retain(|it| {
             (may_listen || !it.is_message()) && !self.is_too_early(it) && !self.reports(it)
         });
@@ -302,7 +306,18 @@ impl<S: Service, M: Core<S>, H: Host> Participant<S, M, H> {
             newer.into_iter().for_each(|(slot, it)| self.driver.expect(slot, it, &mut self.host));
         }
         if has_changed {
+            self.close_former_connections();
             self.host.reconnect(self.driver.book());
         }
+    }
+
+    /// Closes the connections that this node has accepted under an identity that it has given up since, and returns whether it has.
+    /// Otherwise the node could apply the entries of one group under the identity of another one, and then mix both logs.
+    fn close_former_connections(&mut self) -> bool {
+        let has_left_identity = self.host.record().take_left_identity();
+        if has_left_identity {
+            self.host.close_incoming();
+        }
+        has_left_identity
     }
 }

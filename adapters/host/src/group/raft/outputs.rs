@@ -22,6 +22,8 @@ pub(crate) enum Output {
     Connect(Box<Book>),
     /// Close the connections to all members.
     Disconnect,
+    /// Close the connections that members have opened to this node.
+    CloseIncoming,
 }
 
 impl Output {
@@ -119,6 +121,10 @@ impl Host for Outputs {
     fn reconnect(&mut self, book: &Book) {
         self.network.push(Output::Disconnect);
         self.members(book);
+    }
+
+    fn close_incoming(&mut self) {
+        self.network.push(Output::CloseIncoming);
     }
 
     fn recall(&mut self) {

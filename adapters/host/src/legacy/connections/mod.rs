@@ -11,6 +11,8 @@ use crate::sorted::SortedMap;
 use crate::storage::open_files::files_for_connections;
 use crate::wire::address_book::Book;
 use crate::wire::frame;
+use quorate::id::Slot;
+use quorate::membership::roster::MemberId;
 use std::fmt;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -192,8 +194,13 @@ impl ConnectionTable {
 
     /// Closes the connections of members that have left, and of those whose slot now belongs to another.
     pub fn close_removed(&self, book: &Book) {
+        self.close_members(|slot, id| !book.is_member(slot, id));
+    }
+
+    /// Closes the connections of the members for which `is_meant` says so.
+    pub(crate) fn close_members(&self, is_meant: impl Fn(Slot, MemberId) -> bool) {
         for (peer, end) in self.connections().iter().flat_map(SortedMap::values) {
-            if matches!(peer, Peer::Member(slot, id) if !book.is_member(*slot, *id)) {
+            if matches!(peer, Peer::Member(slot, id) if is_meant(*slot, *id)) {
                 end(Ending::AtOnce);
             }
         }

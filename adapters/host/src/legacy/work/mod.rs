@@ -170,6 +170,10 @@ impl Host for Out {
         self.members(book);
     }
 
+    fn close_incoming(&mut self) {
+        self.wires.house.door.close_members(|_, _| true);
+    }
+
     fn recall(&mut self) {
         self.held.iter_mut().for_each(Vec::clear);
     }

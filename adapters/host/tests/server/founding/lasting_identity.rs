@@ -366,7 +366,7 @@ fn upgrade_at_random(seed: u64) -> Result<(), String> {
 
 #[test]
 fn any_majority_finishes_a_founding_that_began_with_unmarked_identities() {
-    for seed in 0..few_or_all(6, 130) {
+    for seed in 0..few_or_all(6, 200) {
         upgrade_at_random(seed).unwrap_or_else(|why| panic!("seed {seed}:\n{why}"));
     }
 }

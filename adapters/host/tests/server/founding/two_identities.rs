@@ -50,7 +50,7 @@ fn four_founders_form_one_group_whenever_their_first_leader_returns() {
 
 /// Node 2 leads first, and has the smaller identity. Node 5 misses its return, and has only nodes 1 and 2 in its roster. The others
 /// compact their logs. Then nodes 3, 4 and 5 must serve without those two, so the return must not have changed the identity.
-fn return_after_the_identity_has_changed(others_restart: bool) {
+fn miss_the_return_of_the_first_leader(others_restart: bool) {
     let (mut world, all) = (World::new(Kind::Raft.founders(5)), [1, 2, 3, 4, 5]);
     for (id, millis) in [(1, 1_000), (2, 150), (3, 1_000), (4, 500), (5, 1_000)] {
         let computer = Computer::new(id);
@@ -81,13 +81,13 @@ fn return_after_the_identity_has_changed(others_restart: bool) {
 }
 
 #[test]
-fn a_founder_that_was_away_takes_the_identity_that_the_others_have_taken() {
-    return_after_the_identity_has_changed(false);
+fn a_founder_that_has_missed_the_return_of_the_first_leader_takes_part() {
+    miss_the_return_of_the_first_leader(false);
 }
 
 #[test]
-fn a_founder_that_was_away_takes_that_identity_after_the_others_have_restarted_from_snapshots() {
-    return_after_the_identity_has_changed(true);
+fn such_a_founder_takes_part_after_the_others_have_restarted_from_snapshots() {
+    miss_the_return_of_the_first_leader(true);
 }
 
 /// The first leader returns at a random moment of the founding, over random links, while founders restart.

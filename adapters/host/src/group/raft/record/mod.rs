@@ -49,6 +49,8 @@ pub(crate) struct GroupRecord {
     /// The founders that have answered with another disk than this node has met, and whether that disk has applied an entry.
     doubted: SortedMap<NodeId, (Incarnation, bool)>,
     pub(crate) has_leader: bool,
+    /// Whether the node has given up an identity under which it may have accepted members, until the event loop takes that.
+    has_left_identity: bool,
     /// The last lines that were logged about each peer.
     logged: SortedMap<NodeId, Vec<String>>,
     /// The address that each member gave when it last connected.
@@ -79,6 +81,7 @@ impl GroupRecord {
             rivals: None,
             doubted: SortedMap::new(),
             has_leader: false,
+            has_left_identity: false,
             logged: SortedMap::new(),
             addresses: SortedMap::new(),
             own_address: None,
@@ -114,6 +117,12 @@ impl GroupRecord {
     #[inline]
     pub(crate) fn take_newer(&mut self) -> Option<SortedMap<Slot, Entry<String>>> {
         (!self.newer.is_empty()).then(|| std::mem::take(&mut self.newer))
+    }
+
+    /// Whether the node has given up an identity since the last call.
+    #[inline]
+    pub(crate) fn take_left_identity(&mut self) -> bool {
+        std::mem::take(&mut self.has_left_identity)
     }
 
     /// The address that a member gave when it last connected.
@@ -157,7 +166,9 @@ impl GroupRecord {
     /// Lets the gate decide something, and writes the file if it asks for that.
     #[inline]
     pub(crate) fn decide<T>(&mut self, decision: impl FnOnce(&mut Gate) -> T) -> T {
+        let before = self.gate.kept().identity;
         let result = decision(&mut self.gate);
+        self.has_left_identity |= before.is_some() && before != self.gate.kept().identity;
         while let Some((urgency, kept)) = self.gate.take_write().filter(|_| !self.is_closed) {
             let bytes = encode(&Kept::of(&kept, self.outdated.clone()));
             self.to_write.push(match urgency {

@@ -51,10 +51,10 @@ fn node(id: u64, founders: &[u64], known: Option<u64>, incarnation: u64, identit
         last,
     };
     let book = Book::new((me, slot, Index::ZERO), Address::default(), BTreeMap::new(), page);
-    let mut record = GroupRecord::open(None, Index::ZERO, description, false);
-    if known.is_some() {
-        record.decide(Gate::lead);
-    }
+    let founders = description.founders.clone();
+    let kept = Kept { identity: Some(identity), founders, ..Kept::default() };
+    let file = known.map(|_| encode(&kept));
+    let record = GroupRecord::open(file, Index::ZERO, description, false);
     Node { record, book }
 }
 
