@@ -15,9 +15,10 @@
 //! 4. One leader has written each term that both logs have, as far as their [`FirstTerms`] tell. The driver compares the entries with
 //!    those of each later leader (`first_entries.rs`).
 //! 5. This founder has kept the identity that it took last for long enough to elect a leader. Otherwise it would go back and forth
-//!    between two first leaders that cannot reach each other. That time doubles with each change. It is twice as long if the node
-//!    has no entry, so that two founders without entries do not keep exchanging their identities. Until it is over, the founder does
-//!    not return to the smaller identity of a member that it knows either. Two such members would hold each other back.
+//!    between two first leaders that cannot reach each other. That time doubles with each change. It is twice as long if only its
+//!    smaller identity puts the node ahead. Otherwise that node could follow a third one while this founder follows it, again and again.
+//!    Until the time is over, the founder does not return to the smaller identity of a member that it knows either. Two such members
+//!    would hold each other back.
 //!
 //! Two nodes that have applied entries of the [same log](Gate::has_same_log) take the smaller identity, if 3 and 4 hold. One log has two
 //! identities only if an earlier release took part in the founding (`identity.rs`). Without this rule, neither side might have a quorum.
@@ -184,7 +185,8 @@ impl Gate {
         let is_related = self.is_acquainted(known)
             || terms.agreement(&progress.first_terms).next().is_some()
             || (is_behind && known.iter().all(|it| it.node != self.me.node.node));
-        let longer = if progress.last.term == Term::ZERO { 1 << changes } else { 0 };
+        let is_tie = !progress.has_applied && progress.last.term == self.last.term;
+        let longer = if is_tie { 1 << changes } else { 0 };
         is_ahead && is_related && now >= keeps_until.after(election_timeout.times(longer))
     }
 }
