@@ -2,6 +2,7 @@
 
 mod apart;
 mod erased;
+mod former_identity;
 mod lasting_identity;
 mod two_identities;
 

@@ -26,23 +26,23 @@ fn description(world: &mut World, id: u8) -> Description {
     world.say(port(id), &inquiry).take::<Answer>(Kind::Hello, GROUP).by
 }
 
-fn identity(world: &mut World, id: u8) -> u64 {
+pub(super) fn identity(world: &mut World, id: u8) -> u64 {
     description(world, id).identity.unwrap()
 }
 
-fn commit(world: &World, id: u8) -> u64 {
+pub(super) fn commit(world: &World, id: u8) -> u64 {
     world[id].server.raft().unwrap().commit().number()
 }
 
 /// An empty computer whose node soon compacts its log.
-fn computer(seed: u8) -> Computer {
+pub(super) fn computer(seed: u8) -> Computer {
     let computer = Computer::new(seed);
     computer.state().limits = short_log;
     computer
 }
 
 /// Lets the leader grant sixty leases. That compacts the logs.
-fn compact(world: &mut World) {
+pub(super) fn compact(world: &mut World) {
     let leader = world.leader();
     (100..160).for_each(|lease| assert!(world.grants(leader, lease, lease)));
     world.pass(500);
@@ -51,7 +51,7 @@ fn compact(world: &mut World) {
 
 /// Heals the network. Then these nodes must have one identity, and apply a new entry.
 #[track_caller]
-fn assert_united(world: &mut World, ids: &[u8], case: &str) {
+pub(super) fn assert_united(world: &mut World, ids: &[u8], case: &str) {
     world.cuts.clear();
     world.pass(8_000);
     let identities = Vec::from_iter(ids.iter().map(|id| identity(world, *id)));
@@ -66,7 +66,7 @@ fn assert_united(world: &mut World, ids: &[u8], case: &str) {
 }
 
 /// Node 2 leads first, in vain. Nodes 1, 3 and 4 go on without it, and node 4 leads them. Node 5 has not run yet.
-fn overtaken_without_the_fifth(seed: u8) -> World {
+pub(super) fn overtaken_without_the_fifth(seed: u8) -> World {
     let mut world = World::new(FIVE);
     for (id, millis) in [(1, 1_000), (2, 150), (3, 1_000), (4, 300)] {
         start_with_timeout(&mut world, id, millis, computer(seed + id));
@@ -141,7 +141,7 @@ fn found_with_two_and_three(world: &mut World, leader: u8, seed: u8) {
 
 /// Nodes 1, 2 and 3 found a group, in which nodes 6 and 7 take the places of nodes 2 and 3. Those are erased, and found a second group
 /// with node 4. Node 5 has not run yet.
-fn two_groups_that_wait_for_the_fifth() -> World {
+pub(super) fn two_groups_that_wait_for_the_fifth() -> World {
     let mut world = World::new(FIVE);
     found_with_two_and_three(&mut world, 1, 0);
     for (joins, leaves) in [(6, 2), (7, 3)] {
