@@ -31,7 +31,7 @@ pub(super) const fn of_later_leader(number: u64) -> u64 {
     number & !1 | OF_LATER_LEADER
 }
 
-const fn is_of_first_leader(identity: u64) -> bool {
+pub(super) const fn is_of_first_leader(identity: u64) -> bool {
     identity & LOWEST == OF_FIRST_LEADER
 }
 

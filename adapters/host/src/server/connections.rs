@@ -476,6 +476,14 @@ impl Io {
         removed.map(|it| *it.0).collect::<Vec<_>>().into_iter().for_each(|it| self.abort(it));
     }
 
+    /// Takes no more frames from any member. A member still gets the answer to its introduction, because it takes a node that does not
+    /// answer for an older program.
+    pub(super) fn close_members(&mut self) {
+        let members =
+            self.connections.open.iter().filter(|it| matches!(it.1.peer, Peer::Member(..)));
+        Vec::from_iter(members.map(|it| *it.0)).into_iter().for_each(|it| self.close(it));
+    }
+
     /// Closes every connection, and accepts no more. Clients still get the replies that wait.
     pub(super) fn close_connections(&mut self) {
         self.connections.is_closed = true;

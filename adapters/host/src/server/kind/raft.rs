@@ -149,7 +149,7 @@ impl<S: Service, M: Working<S>> Node for RaftNode<S, M> {
                     self.roster.connect(io, self.group, &book, record)
                 }
                 outputs::Output::Disconnect => self.roster.disconnect(io),
-                outputs::Output::CloseIncoming => io.abort_members(|_, _| true),
+                outputs::Output::CloseIncoming => io.close_members(),
             }
         }
         write(io, &mut self.member);
