@@ -5,7 +5,7 @@ use quorate_sim::__private::{few_or_all, run_nodes_with};
 use quorate_sim::nodes::coverage::ServerMark;
 use quorate_sim::nodes::{Kind, run_lifetime, run_with_database, run_with_read_lease};
 
-/// `.ci/run` runs whole lifetimes with the optimised program.
+/// `.ci/run` also runs whole lifetimes, through `quorate sim run`.
 #[test]
 fn a_lease_is_renewed_while_all_founders_of_each_kind_are_replaced() {
     for kind in Kind::REPLACEABLE {

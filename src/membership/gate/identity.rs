@@ -11,6 +11,9 @@
 //! - Releases up to 0.1.2 have made both identities.
 //! - A later leader has made one of them, because it had none: version 0.1.0 founded the group, or the leader has lost its identity.
 //!
+//! Two founders with the same first entry also unite, whatever their marks (`overtaken.rs`). The argument does not cover a peer that sends
+//! the old hello, which has no identity, or a member that has lost its identity and takes that of an overtaken first leader.
+//!
 //! Marks tell the kinds apart. They are a part of the number, so those releases store and send them like any other identity.
 
 use crate::codec::digest;

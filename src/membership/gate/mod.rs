@@ -6,7 +6,7 @@
 //! 1. A founder whose log is empty takes the identity of the first member of an existing group that accepts
 //!    it. Until then founders take the smallest of the random numbers that they hear from each other. A leader
 //!    with an empty log takes a number of its own, and with its first entry a founder takes that leader's identity.
-//! 2. Two members with different identities refuse each other. `identity.rs` has the reason, and the exception for older groups.
+//! 2. Two members with different identities refuse each other. `identity.rs` has the reason, and the exceptions.
 //! 3. A node that has joined takes the identity of the first member that accepts it. A group that version 0.1
 //!    founded has none until a newer program leads it.
 //! 4. A founder whose first entries were never committed takes the identity with which the other founders went on (`overtaken.rs`).

@@ -20,8 +20,9 @@
 //!    Until the time is over, the founder does not return to the smaller identity of a member that it knows either. Two such members
 //!    would hold each other back.
 //!
-//! Two nodes that have applied entries of the [same log](Gate::has_same_log) take the smaller identity, if 3 and 4 hold. One log has two
-//! identities only if an earlier release took part in the founding (`identity.rs`). Without this rule, neither side might have a quorum.
+//! Two nodes that have applied entries of the [same log](Gate::has_same_log) take the smaller identity, if 3 and 4 hold. One log can have
+//! two identities if an earlier release took part in the founding, or if a member has lost its identity (`identity.rs`). Without this
+//! rule, neither side might have a quorum.
 
 use super::{Book, Description, Entry, FirstTerms, Gate};
 use crate::StateMachine;

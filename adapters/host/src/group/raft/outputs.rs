@@ -20,7 +20,7 @@ pub(crate) enum Output {
     Reply(u64, Vec<u8>),
     /// Connect to the members in this book, to the nodes that the record asks, and to no others.
     Connect(Box<Book>),
-    /// Close the connections to all members.
+    /// Close the connections that this node has opened to members.
     Disconnect,
     /// Close the connections that members have opened to this node.
     CloseIncoming,

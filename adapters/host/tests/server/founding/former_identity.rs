@@ -89,7 +89,7 @@ fn a_member_that_has_lost_its_group_file_stays_out_of_a_second_group() {
     assert!(after <= before, "from {before} to {after}, differs at {difference:?}{}", world.logs());
 }
 
-/// The member without the file first meets a leader whose entries have reached nobody.
+/// The member without the file first meets a leader whose entries have reached no other founder.
 #[test]
 #[ignore = "fails: a member without its file takes the identity of a first leader that has applied nothing"]
 fn a_member_returns_after_another_has_lost_its_group_file_and_met_the_overtaken_first_leader() {
