@@ -65,13 +65,8 @@ impl Gate {
         let is_known = knows_me && book.knows(peer.node);
         let may_unite = is_known
             && mine.zip(theirs).is_some_and(|(mine, theirs)| identity::may_unite(mine, theirs));
-        let has_applied = book.page.as_of > Index::ZERO && self.last.index > Index::ZERO;
-        let has_lost_identity =
-            mine.is_none() && has_applied && theirs.is_some_and(identity::is_of_first_leader);
         match (self.me.is_founded, peer.is_founded) {
             (true, true) if differs && !may_unite => Err(Refusal::OtherGroup),
-            // Only the rosters can still tell that the peer is of the same group.
-            (true, true) if has_lost_identity && !is_known => Err(Refusal::OtherGroup),
             // A node that has joined with other limits would have another state.
             (true, true) if self.me.limits() != peer.limits() => Err(Refusal::OtherFounders),
             (false, false) if self.me.founders != peer.founders => Err(Refusal::OtherFounders),

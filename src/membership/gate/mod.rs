@@ -233,7 +233,7 @@ impl Gate {
             });
         }
         if raft.leads() {
-            self.lead();
+            self.ensure_identity();
         }
         self.note_last(raft.log().last());
         self.note_terms(now, replica);
@@ -296,11 +296,16 @@ impl Gate {
         self.is_used
     }
 
-    /// Gives the group an identity if it has none: it was founded by a program that knew no identities, or this node has lost
-    /// its identity. Only the leader does this.
-    pub fn lead(&mut self) {
+    /// Whether this node has the identity of a first leader.
+    pub fn has_lasting_identity(&self) -> bool {
+        self.me.is_founded && self.me.identity.is_some_and(identity::is_of_first_leader)
+    }
+
+    /// Draws a provisional identity if this node has none: a program that knew no identities founded the group, or this node has
+    /// lost its identity.
+    pub fn ensure_identity(&mut self) {
         if self.me.identity.is_none() && self.number.is_some() {
-            self.me.identity = self.number.map(identity::of_later_leader);
+            self.me.identity = self.number.map(identity::provisional);
             self.has_changed = true;
             self.keep_identity();
         }

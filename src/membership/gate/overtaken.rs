@@ -23,8 +23,11 @@
 //! Two nodes that have applied entries of the [same log](Gate::has_same_log) take the smaller identity, if 3 and 4 hold. One log can have
 //! two identities if an earlier release took part in the founding, or if a member has lost its identity (`identity.rs`). Without this
 //! rule, neither side might have a quorum.
+//!
+//! A node with a provisional identity may have neither its first entry nor the list of founders. So it also takes the identity of a node
+//! that has applied an entry, if each of the two has the other in its roster.
 
-use super::{Book, Description, Entry, FirstTerms, Gate};
+use super::{Book, Description, Entry, FirstTerms, Gate, identity};
 use crate::StateMachine;
 use crate::id::{EntryId, Index, Term};
 use crate::membership::roster::MemberId;
@@ -98,13 +101,19 @@ impl Gate {
     /// Whether this node may take the identity of a peer, as far as the peer's description tells.
     fn may_follow<A>(&self, book: &Book<A>, peer: &Description) -> bool {
         let (Some(mine), Some(theirs)) = (self.me.identity, peer.identity) else { return false };
-        let may_take = if book.page.as_of == Index::ZERO { theirs != mine } else { theirs < mine };
-        may_take && self.me.is_founded && peer.is_founded && peer.founders == self.me.founders
+        let has_applied = book.page.as_of > Index::ZERO;
+        let may_take = if has_applied { identity::prevails(theirs, mine) } else { theirs != mine };
+        let may_be_related = peer.founders == self.me.founders || identity::is_provisional(mine);
+        may_take && may_be_related && self.me.is_founded && peer.is_founded
     }
 
     /// Records what another founder says about itself.
     pub(super) fn note_founder<A>(&mut self, book: &Book<A>, by: &Description) {
         let asked = self.overtaking(book).count();
+        let is_lasting = by.is_founded && by.identity.is_some_and(identity::is_of_first_leader);
+        if is_lasting && self.last.index > Index::ZERO {
+            self.ensure_identity();
+        }
         self.founders_said.retain(|node, _| book.names(*node));
         if self.me.is_founded {
             let _ = self.founders_said.insert(by.node.node, by.clone());
@@ -156,14 +165,17 @@ impl Gate {
             let says = self.founders_said.get(&id.node).map(|it| &it.node);
             known.iter().find(|it| it.node == id.node).or(says).is_none_or(|it| *it == id)
         };
-        let is_known = known.contains(&self.me.node) && (self.is_strict || book.knows(by.node));
-        let has_reason = if book.page.as_of == Index::ZERO {
+        let is_mutual = known.contains(&self.me.node) && book.knows(by.node);
+        let is_known = is_mutual || (self.is_strict && known.contains(&self.me.node));
+        let is_provisional = self.me.identity.is_some_and(identity::is_provisional);
+        let regains = is_provisional && is_mutual && progress.has_applied;
+        let is_behind = if book.page.as_of == Index::ZERO {
             self.is_overtaken(by, progress, known)
         } else {
             progress.has_applied && self.has_same_log(progress, known)
         };
         let follows = self.may_follow(book, by)
-            && has_reason
+            && (regains || (is_behind && by.founders == self.me.founders))
             && (self.met().all(is_the_same) || is_known)
             && self.beginning.terms.agreement(&progress.first_terms).all(|it| it);
         if follows {
@@ -171,6 +183,9 @@ impl Gate {
             it.changes = DOUBLINGS.min(it.changes.saturating_add(1));
             it.keeps_until = it.now.after(it.election_timeout.times(1 << it.changes));
             (self.me.identity, self.has_changed, self.asks_others) = (by.identity, true, true);
+            if self.me.founders.is_empty() {
+                self.me.founders.clone_from(&by.founders);
+            }
             self.keep_identity();
         }
         follows

@@ -91,7 +91,6 @@ fn a_member_that_has_lost_its_group_file_stays_out_of_a_second_group() {
 
 /// The member without the file first meets a leader whose entries have reached no other founder.
 #[test]
-#[ignore = "fails: a member without its file takes the identity of a first leader that has applied nothing"]
 fn a_member_returns_after_another_has_lost_its_group_file_and_met_the_overtaken_first_leader() {
     let mut world = World::new(THREE);
     (1..=3).for_each(|id| world.start_on(id, computer(id)));
@@ -110,7 +109,6 @@ fn a_member_returns_after_another_has_lost_its_group_file_and_met_the_overtaken_
 
 /// A later leader draws an identity. The overtaken first leader returns before the member that has kept the group's identity.
 #[test]
-#[ignore = "fails: a member without its file takes the identity of a first leader that has applied nothing"]
 fn a_member_returns_after_a_later_leader_has_met_the_overtaken_first_leader() {
     let mut world = overtaken_without_the_fifth(0);
     start_with_timeout(&mut world, 5, 1_000, computer(5));
