@@ -114,6 +114,45 @@ fn a_member_that_hangs_up_twice_gets_the_old_hello_for_a_minute() {
     assert!(!is_old(&world.answer(7_002)));
 }
 
+/// Stops node 2, and returns its computer. Also returns the first frame that node 1 would send to it with a program of version 0.1.0.
+pub(crate) fn stop_second(world: &mut World) -> (Computer, Vec<u8>) {
+    world.elsewhere = Elsewhere::Answers;
+    let computer = world.kill(2);
+    world.pass(500);
+    let FirstFrame::Introduction(hello, _) = world.answer(7_002).take(Kind::Hello, GROUP) else {
+        panic!("node 1 does not introduce itself");
+    };
+    (computer, frame::encode(Kind::Hello, GROUP, &FirstFrame::from(hello)).unwrap())
+}
+
+/// Closes each connection that a node opens in three seconds. Returns how many have begun with an introduction, and with the old hello.
+fn hang_up(world: &mut World) -> [usize; 2] {
+    let mut counts = [0; 2];
+    for _ in 0..300 {
+        world.pass(10);
+        for (_, end) in std::mem::take(&mut world.dialed) {
+            counts[usize::from(is_old(&end))] += 1;
+        }
+    }
+    counts
+}
+
+/// Otherwise a leader whose follower crashes twice would reach it without a comparison of their identities.
+#[test]
+fn a_node_with_a_lasting_identity_sends_the_old_hello_only_to_a_member_that_sends_it() {
+    let mut world = World::running(Raft.founders(2));
+    let (second, old_hello) = stop_second(&mut world);
+    world.kill(1);
+    world.start_on(2, second);
+    let [introductions, old] = hang_up(&mut world);
+    assert!(introductions > 2);
+    assert_eq!(old, 0);
+
+    let _first = world.say(port(2), &old_hello);
+    let [_, old] = hang_up(&mut world);
+    assert!(old > 0);
+}
+
 #[test]
 fn a_member_that_takes_no_bytes_for_two_seconds_is_connected_anew() {
     let (mut world, end) = linked();

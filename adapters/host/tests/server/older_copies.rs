@@ -9,7 +9,9 @@ use quorate_host::wire::introduction::FirstFrame;
 use quorate_host::wire::protocol::{Ask, Reply, ReplyBody, Request, Welcome};
 use quorate_kit::Kind::Raft;
 use quorate_kit::simulated::peers::open_and_acquire;
-use quorate_kit::simulated::{Computer, Elsewhere, FOLDER, GROUP, Parts as _, Watched, World};
+use quorate_kit::simulated::{
+    Computer, Elsewhere, FOLDER, GROUP, Parts as _, Watched, World, port,
+};
 use quorate_kit::{Kind, Plan};
 use std::time::Duration;
 
@@ -84,12 +86,14 @@ fn a_copy_elects_no_leader_that_lacks_a_lease_after_a_proxy_has_hung_up_for_a_me
 #[test]
 fn a_copy_is_accepted_by_a_member_that_understands_only_the_old_hello() {
     let mut world = World::running(Raft.founders(2));
-    let [_, original] = [1, 2].map(|id| world.kill(id));
-    world.elsewhere = Elsewhere::Answers;
+    let (original, old_hello) = crate::links::stop_second(&mut world);
+    world.kill(1);
     world.start_on(2, original.copy());
     let mut open = Vec::new();
     for _ in 0..100 {
         world.pass(10);
+        // Such a member connects too.
+        open.push(world.say(port(2), &old_hello));
         for (_, end) in std::mem::take(&mut world.dialed) {
             let first = frame::value_of(&end.frame().unwrap(), Frame::Hello, GROUP).unwrap();
             if matches!(first, FirstFrame::Member { .. } | FirstFrame::Client) {

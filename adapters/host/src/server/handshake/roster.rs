@@ -221,7 +221,7 @@ impl Roster {
         let doubts_old = ends.is_inquiry() && record.is_copy();
         let linked = match greeting {
             Greeting::Opened(local) => {
-                link.is_old = now < link.old_until;
+                link.is_old = now < link.old_until && record.may_send_old_hello(ends);
                 if ends.is_inquiry() {
                     link.old_until = Instant::ORIGIN;
                 }
@@ -249,8 +249,8 @@ impl Roster {
             },
             // A member that closes the connection twice in a row has an older program. Once, it may have been stopped.
             Greeting::Broke(frame::Error::Closed) if !link.is_old => {
-                link.unanswered += 1;
-                if link.unanswered < 2 {
+                link.unanswered = link.unanswered.saturating_add(1);
+                if link.unanswered < 2 || !record.may_send_old_hello(ends) {
                     return Verdict::Next(Failure::SILENT);
                 }
                 (link.unanswered, link.old_until) = (0, now.after(OLD));

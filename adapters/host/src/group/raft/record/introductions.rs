@@ -1,6 +1,6 @@
 //! Passes the introduction of a peer to the gate, and remembers the address of the peer.
 
-use super::GroupRecord;
+use super::{Ends, GroupRecord};
 use crate::wire::address_book::Book;
 use crate::wire::introduction::{Description, Refusal};
 use crate::wire::protocol::{Hello, Welcome};
@@ -32,6 +32,16 @@ impl GroupRecord {
             self.newer.insert(slot, entry);
         }
         self.addresses.insert(from.node, address);
+        self.sends_old_hello.insert(from.node, peer.is_none());
         Ok((slot, from))
+    }
+
+    /// Whether a link may use the old hello after the other end has closed it twice. A crash or a proxy closes connections too, and the
+    /// old hello has no identity, so a member of another group would accept this node's entries. A member that needs the old hello
+    /// sends it to every other member.
+    pub(crate) fn may_send_old_hello(&self, ends: &Ends) -> bool {
+        ends.is_inquiry()
+            || !self.gate.has_lasting_identity()
+            || self.sends_old_hello.get(&ends.to) == Some(&true)
     }
 }

@@ -55,6 +55,8 @@ pub(crate) struct GroupRecord {
     logged: SortedMap<NodeId, Vec<String>>,
     /// The address that each member gave when it last connected.
     addresses: SortedMap<NodeId, Address>,
+    /// Whether each member sent the old hello when it last connected.
+    sends_old_hello: SortedMap<NodeId, bool>,
     /// Set once the node has ended, so that another process may use the data folder.
     is_closed: bool,
     /// Members that joined with entries that this node's log lacks, until the event loop takes them.
@@ -84,6 +86,7 @@ impl GroupRecord {
             has_left_identity: false,
             logged: SortedMap::new(),
             addresses: SortedMap::new(),
+            sends_old_hello: SortedMap::new(),
             own_address: None,
             away: SortedMap::new(),
             newer: SortedMap::new(),
