@@ -42,7 +42,8 @@ pub(super) async fn new(
     groups: usize,
 ) -> Result<(), Failed> {
     let loads = [tasks(raft, groups, EACH).await?, tasks(hybrid, groups, EACH).await?];
-    compare_kinds(in_turns(loads, run.slices, SECOND).await);
+    // The logs grow in steps, so page faults take between nothing and a quarter of a slice.
+    compare_kinds(in_turns(loads, 3 * run.slices, SECOND).await);
     Ok(())
 }
 
@@ -126,27 +127,43 @@ pub(super) async fn slow_disk(run: Run<'_>, groups: usize) -> Result<(), Failed>
 }
 
 /// Three nodes, with each of these numbers of commands under way in each group or stream.
+///
+/// Hundreds of idle streams take a tenth of a small machine, so only one side runs at a time. Ours runs before and after the other one,
+/// because the speed of a shared machine changes.
 pub(super) async fn beside_jetstream(
     run: Run<'_>,
     groups: usize,
     under_way: &[usize],
 ) -> Result<(), Failed> {
-    let nodes = run.start(Plan { count: 3, ..RAFT }, groups)?;
-    let peer = jetstream::Servers::start(run.home, groups)?;
     for &each in under_way {
-        let load = tasks(&nodes, groups, each).await?;
-        let mut ours = Cost::default();
-        let mut theirs = 0.0;
-        for _ in 0..run.slices {
-            ours.add(&nodes, load.clients.run(2 * SECOND)).await;
-            theirs += peer.rate(each, 2)? / f64::from(run.slices);
-        }
-        let name = format!("{groups} x {each}, no TLS");
-        println!("JetStream       {name:<32} | {theirs:>10.0}");
-        ours.print(&nodes, &format!("{}, three nodes", load.name));
-        conclude("rate of three nodes, of JetStream's", ours.rate() / theirs, "at least 2.5");
+        let before = rate_of_three(run, groups, each).await?;
+        let theirs = rate_of_jetstream(run, groups, each)?;
+        let after = rate_of_three(run, groups, each).await?;
+        let ours = f64::midpoint(before, after);
+        conclude("rate of three nodes, of JetStream's", ours / theirs, "at least 2.5");
     }
     Ok(())
+}
+
+async fn rate_of_three(run: Run<'_>, groups: usize, each: usize) -> Result<f64, Failed> {
+    let nodes = run.start(Plan { count: 3, ..RAFT }, groups)?;
+    tokio::time::sleep(START).await;
+    let mut load = tasks(&nodes, groups, each).await?;
+    load.name.push_str(", three nodes");
+    let [cost] = in_turns([load], run.slices, 2 * SECOND).await;
+    Ok(cost.rate())
+}
+
+fn rate_of_jetstream(run: Run<'_>, groups: usize, each: usize) -> Result<f64, Failed> {
+    let peer = jetstream::Servers::start(run.home, groups)?;
+    let slices = 2 * run.slices;
+    let mut rate = 0.0;
+    for _ in 0..slices {
+        rate += peer.rate(each, 2)? / f64::from(slices);
+    }
+    let name = format!("{groups} x {each}, no TLS");
+    println!("JetStream       {name:<32} | {rate:>10.0}");
+    Ok(rate)
 }
 
 /// From one busy group to an overload, on the same clusters.
