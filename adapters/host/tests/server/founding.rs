@@ -4,6 +4,7 @@ mod apart;
 mod erased;
 mod former_identity;
 mod lasting_identity;
+mod provisional_identity;
 mod two_identities;
 
 use quorate::id::{Index, Slot};
