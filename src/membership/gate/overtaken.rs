@@ -25,7 +25,8 @@
 //! rule, neither side might have a quorum.
 //!
 //! A node with a provisional identity may have neither its first entry nor the list of founders. So it also takes the identity of a node
-//! that has applied an entry, if each of the two has the other in its roster.
+//! that has applied an entry, if they have the same log, or if each of the two has the other in its roster. Two groups can have such
+//! rosters too, so a host keeps a second copy of the identity.
 
 use super::{Book, Description, Entry, FirstTerms, Gate, identity};
 use crate::StateMachine;
@@ -110,15 +111,20 @@ impl Gate {
     /// Records what another founder says about itself.
     pub(super) fn note_founder<A>(&mut self, book: &Book<A>, by: &Description) {
         let asked = self.overtaking(book).count();
-        let is_lasting = by.is_founded && by.identity.is_some_and(identity::is_of_first_leader);
-        if is_lasting && self.last.index > Index::ZERO {
-            self.ensure_identity();
-        }
         self.founders_said.retain(|node, _| book.names(*node));
         if self.me.is_founded {
             let _ = self.founders_said.insert(by.node.node, by.clone());
         }
         self.asks_others |= self.overtaking(book).count() != asked;
+    }
+
+    /// Keeps a node with entries and without an identity from taking that of a first leader before it has asked (`identity.rs`).
+    pub(super) fn doubt_lasting_identity(&mut self, peer: &Description) {
+        let is_lasting = peer.is_founded && peer.identity.is_some_and(identity::is_of_first_leader);
+        if is_lasting && self.me.identity.is_none() && self.last.index > Index::ZERO {
+            self.ensure_identity();
+            self.asks_others = true;
+        }
     }
 
     /// The founders that may have gone on without this one.
@@ -168,7 +174,8 @@ impl Gate {
         let is_mutual = known.contains(&self.me.node) && book.knows(by.node);
         let is_known = is_mutual || (self.is_strict && known.contains(&self.me.node));
         let is_provisional = self.me.identity.is_some_and(identity::is_provisional);
-        let regains = is_provisional && is_mutual && progress.has_applied;
+        let is_related = is_mutual || self.has_same_log(progress, known);
+        let regains = is_provisional && is_related && progress.has_applied;
         let is_behind = if book.page.as_of == Index::ZERO {
             self.is_overtaken(by, progress, known)
         } else {

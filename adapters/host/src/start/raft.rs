@@ -54,7 +54,7 @@ pub(crate) fn open<S: Service, P: Platform>(
     let folder = platform.open(data).map_err(|error| OpenError::Folder(error.into()))?;
     let raft = replica.raft();
     let mut record = GroupRecord::of_member(
-        group_file::read(&folder).map_err(|error| OpenError::Folder(error.into()))?,
+        group_file::open(&folder).map_err(|error| OpenError::Folder(error.into()))?,
         [platform.random(), platform.random()],
         (config, &raft.config().limits, store.book()),
         (raft.config().since, raft.config().boot),

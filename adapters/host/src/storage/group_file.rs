@@ -1,4 +1,7 @@
 //! The file `group`: the identity of a group, and what a node remembers of the other members.
+//!
+//! The file `founded` repeats the identity and the founders, in the same format. An operator may remove a damaged `group`, and a node can
+//! learn the rest of it again. It cannot safely learn the identity again, because two groups may have the same members in their rosters.
 
 use super::platform::{read_if_present, replace_file};
 use super::sealed;
@@ -16,6 +19,8 @@ use std::path::Path;
 pub(crate) const FILE: &str = "group";
 
 const TEMPORARY: &str = "group.tmp";
+const FOUNDED: &str = "founded";
+const FOUNDED_TEMPORARY: &str = "founded.tmp";
 /// The most bytes that are read of the file. A whole one is shorter.
 const LONGEST: u64 = 1 << 20;
 const DAMAGED: &str = "the file is damaged; if no member has ever refused this data folder, remove the file, and otherwise empty the \
@@ -102,17 +107,37 @@ pub(crate) fn decode(bytes: Vec<u8>) -> Option<Kept> {
 
 /// The content of the file, if there is one. A node does not start after an error, because the file may hold a refusal.
 pub(crate) fn read(disk: &impl Disk) -> Result<Option<Vec<u8>>, disk::Error> {
-    checked(read_if_present(disk, FILE, LONGEST)?)
+    read_with(|name| read_if_present(disk, name, LONGEST))
 }
 
-/// The same without opening the folder.
+/// The same for a node that starts. It also renews `founded`, which an earlier release or a crash may have left behind.
+pub(crate) fn open(disk: &impl Disk) -> Result<Option<Vec<u8>>, disk::Error> {
+    let bytes = read(disk)?;
+    if let Some(bytes) = &bytes {
+        repeat_identity(disk, bytes)?;
+    }
+    Ok(bytes)
+}
+
+/// As [`read`], without opening the folder.
 pub(crate) fn read_in(data: &Path) -> Result<Option<Vec<u8>>, disk::Error> {
     use io::ErrorKind::{NotADirectory, NotFound};
-    let path = data.join(FILE);
-    match repeat(|| std::fs::read(&path)) {
-        Ok(bytes) => checked(Some(bytes)),
-        Err(error) if matches!(error.kind(), NotFound | NotADirectory) => Ok(None),
-        Err(error) => Err(disk::Error::new("read", path.display().to_string(), error)),
+    read_with(|name| {
+        let path = data.join(name);
+        match repeat(|| std::fs::read(&path)) {
+            Ok(bytes) => Ok(Some(bytes)),
+            Err(error) if matches!(error.kind(), NotFound | NotADirectory) => Ok(None),
+            Err(error) => Err(disk::Error::new("read", path.display().to_string(), error)),
+        }
+    })
+}
+
+fn read_with(
+    read: impl Fn(&str) -> Result<Option<Vec<u8>>, disk::Error>,
+) -> Result<Option<Vec<u8>>, disk::Error> {
+    match checked(read(FILE)?)? {
+        Some(bytes) => Ok(Some(bytes)),
+        None => Ok(read(FOUNDED)?.filter(|it| sealed::decode::<Kept>(it).is_some())),
     }
 }
 
@@ -137,5 +162,17 @@ fn kept_in(data: &Path) -> Option<Kept> {
 /// Replaces the content durably, so that a loss of power takes neither the identity nor a refusal. If that fails, the former content
 /// stays.
 pub(crate) fn write(disk: &impl Disk, bytes: &[u8]) -> Result<(), disk::Error> {
+    repeat_identity(disk, bytes)?;
     replace_file(disk, (FILE, TEMPORARY), bytes)
+}
+
+/// Writes the identity and the founders of this content to `founded`, unless that file has them.
+fn repeat_identity(disk: &impl Disk, bytes: &[u8]) -> Result<(), disk::Error> {
+    let Kept { identity, founders, .. } = sealed::decode(bytes).unwrap_or_default();
+    let wanted = encode(&Kept { identity, founders, ..Kept::default() });
+    let is_current = match read_if_present(disk, FOUNDED, LONGEST)? {
+        Some(stored) => stored == wanted,
+        None => identity.is_none(),
+    };
+    if is_current { Ok(()) } else { replace_file(disk, (FOUNDED, FOUNDED_TEMPORARY), &wanted) }
 }

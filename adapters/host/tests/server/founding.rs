@@ -350,9 +350,19 @@ fn elected_over_few_links(seed: u8) -> World {
 /// Restarts one of five founders without its memory of the others' disks, as a released program does.
 fn restart_forgetful(world: &mut World, id: u8) {
     let computer = world.kill(id);
-    let folder = computer.open(FOLDER.as_ref()).unwrap();
-    folder.remove("group").and_then(|()| folder.sync_folder()).unwrap();
+    remove_files(&computer, WITH_IDENTITY);
     world.start_on(id, computer);
+}
+
+/// The files in which a node has the identity of its group. Versions up to 0.1.2 write only the first one.
+const WITH_IDENTITY: &[&str] = &["group", "founded"];
+
+/// Removes those of these files that a node has. The node is down.
+fn remove_files(computer: &Computer, names: &[&str]) {
+    let folder = computer.open(FOLDER.as_ref()).unwrap();
+    for name in names.iter().filter(|it| folder.open(it).is_ok()) {
+        folder.remove(name).and_then(|()| folder.sync_folder()).unwrap();
+    }
 }
 
 fn elect_two_leaders_of_one_term(seed: u8) {

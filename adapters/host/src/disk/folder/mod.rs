@@ -68,7 +68,7 @@ const MOST_MEMBERS: usize = 64 << 10;
 pub(crate) const APPLICATION: &str = "application";
 /// Everything in the folder that belongs to the node, but for the lock and temporary files.
 #[cfg(feature = "node")]
-pub(crate) const OWN: [&str; 11] = [
+pub(crate) const OWN: [&str; 12] = [
     APPLICATION,
     "database",
     "transfers",
@@ -77,6 +77,7 @@ pub(crate) const OWN: [&str; 11] = [
     BEGUN,
     "origin",
     "group",
+    "founded",
     "log",
     SNAPSHOTS,
     "aside",

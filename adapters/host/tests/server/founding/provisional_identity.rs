@@ -3,25 +3,24 @@
 use super::lasting_identity::{
     assert_united, commit, compact, computer, identity, two_groups_that_wait_for_the_fifth,
 };
-use super::{THREE, first_difference, link_only, restart_forgetful, run_until, start_with_timeout};
+use super::{
+    THREE, WITH_IDENTITY, first_difference, link_only, remove_files, run_until, start_with_timeout,
+};
 use quorate::id::{GroupId, Index, NodeId};
 use quorate::raft::Raft;
 use quorate::rng::Rng;
 use quorate_host::config::ServerConfig;
-use quorate_host::disk::Disk as _;
-use quorate_host::storage::platform::Platform as _;
 use quorate_host::wire::protocol::Ask;
 use quorate_kit::Kind;
-use quorate_kit::simulated::{Computer, FOLDER, Launch, Parts as _, World, config_of};
+use quorate_kit::simulated::{Computer, Launch, Parts as _, World, config_of};
 use quorate_sim::__private::few_or_all;
 use std::collections::BTreeSet;
 
+const GROUP_FILE: &[&str] = &["group"];
+
 /// Removes the file `group` of a node that is down, if it has one.
 fn forget(computer: &Computer) {
-    let folder = computer.open(FOLDER.as_ref()).unwrap();
-    if folder.open("group").is_ok() {
-        folder.remove("group").and_then(|()| folder.sync_folder()).unwrap();
-    }
+    remove_files(computer, GROUP_FILE);
 }
 
 /// So many founders, none of which runs yet. Nodes that join them will vote.
@@ -75,7 +74,7 @@ fn any_two_members_serve_and_keep_the_identity_after_one_has_lost_its_file() {
                 compact(&mut world);
             }
             let before = identity(&mut world, 1);
-            forget(&world.kill(forgetful));
+            remove_files(&world.kill(forgetful), WITH_IDENTITY);
             world.kill_each(world.started());
             world.start_each([forgetful, healthy]);
             assert_serves(&mut world, &case);
@@ -87,7 +86,8 @@ fn any_two_members_serve_and_keep_the_identity_after_one_has_lost_its_file() {
 /// The power fails so early that a node may not have stored that its entries are committed.
 #[test]
 fn a_founder_with_an_edited_list_returns_without_its_file_soon_after_the_founding() {
-    for millis in [1_000, 20, 0] {
+    let cases = [(1_000, WITH_IDENTITY), (20, WITH_IDENTITY), (0, WITH_IDENTITY), (0, GROUP_FILE)];
+    for (millis, files) in cases {
         let mut world = World::new(THREE);
         (1..=3).for_each(|id| world.start_on(id, computer(id)));
         let has_entries = |it: &Raft| !it.leads() && it.log().last().index > Index::ZERO;
@@ -96,12 +96,12 @@ fn a_founder_with_an_edited_list_returns_without_its_file_soon_after_the_foundin
         if millis > 0 {
             world.pass(millis);
         }
-        forget(&world.kill(forgetful));
+        remove_files(&world.kill(forgetful), files);
         world.pass(1_000);
         join(&mut world, 4);
         let config = config_of(Kind::Raft.founders(4), forgetful);
         world.start_as(Launch { config, ..world.launch(forgetful) });
-        assert_united(&mut world, &[1, 2, 3, 4], &format!("{millis} ms"));
+        assert_united(&mut world, &[1, 2, 3, 4], &format!("{millis} ms, {files:?}"));
     }
 }
 
@@ -151,8 +151,12 @@ fn a_member_without_its_file_forms_a_majority_with_a_late_founder() {
 /// One of the two other members is down when the removed one starts.
 #[test]
 fn a_removed_member_without_its_file_ends() {
+    [GROUP_FILE, WITH_IDENTITY].into_iter().for_each(end_after_removal);
+}
+
+fn end_after_removal(files: &[&str]) {
     let mut world = served(3);
-    forget(&world.kill(3));
+    remove_files(&world.kill(3), files);
     world.pass(2_000);
     world.ask_leader(Ask::Leave { node: NodeId::new(3) });
     world.pass(3_000);
@@ -162,6 +166,19 @@ fn a_removed_member_without_its_file_ends() {
     world.start(2);
     world.pass(8_000);
     assert!(world[3].stopped.is_some(), "{}", world.logs());
+}
+
+/// Version 0.1.2 writes no file `founded`. The node starts once with this version, and meets nobody.
+#[test]
+fn a_member_keeps_its_identity_without_its_file_after_an_upgrade() {
+    let mut world = served(3);
+    let before = identity(&mut world, 3);
+    world.cut(3, [1, 2]);
+    remove_files(&world.kill(3), &["founded"]);
+    world.start(3);
+    forget(&world.kill(3));
+    world.start(3);
+    assert_eq!(identity(&mut world, 3), before);
 }
 
 #[test]
@@ -178,11 +195,11 @@ fn an_older_copy_without_its_file_ends() {
     assert!(world[3].stopped.is_some(), "{}", world.logs());
 }
 
-/// All members of the second group have lost their files too, so that group has a provisional identity.
+/// All members of the second group have lost their identity, so that group has a provisional identity.
 #[test]
 fn a_member_without_its_file_stays_out_of_a_second_group_with_a_provisional_identity() {
     let mut world = two_groups_that_wait_for_the_fifth();
-    [2, 3, 4].into_iter().for_each(|id| forget(&world.kill(id)));
+    [2, 3, 4].into_iter().for_each(|id| remove_files(&world.kill(id), WITH_IDENTITY));
     for (id, millis) in [(2, 1_000), (3, 1_000), (4, 150)] {
         let computer = world.launch(id).computer;
         start_with_timeout(&mut world, id, millis, computer);
@@ -190,7 +207,8 @@ fn a_member_without_its_file_stays_out_of_a_second_group_with_a_provisional_iden
     world.pass(3_000);
     let before = commit(&world, 1);
     world.cut(1, [6, 7]);
-    restart_forgetful(&mut world, 1);
+    forget(&world.kill(1));
+    world.start(1);
     world.cuts.retain(|it| ![(1, 4), (4, 1)].contains(it));
     world.pass(3_000);
     let after = commit(&world, 1);
@@ -267,7 +285,8 @@ fn forget_at_random(seed: u64) {
             2 => drop(world.kill(id)),
             _ if id == keeper => world.restart(id),
             _ => {
-                forget(&world.kill(id));
+                let files = if step % 3 == 0 { GROUP_FILE } else { WITH_IDENTITY };
+                remove_files(&world.kill(id), files);
                 world.start(id);
             }
         }

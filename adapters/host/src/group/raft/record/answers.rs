@@ -20,7 +20,7 @@ impl GroupRecord {
             return Err(self.hear_inquired(book, ends, answer));
         }
         self.moved.remove(&ends.to);
-        self.decide(|gate| gate.note_answer(&book.members, ends.to, Some(&by.for_gate())));
+        self.gate.note_answer(&book.members, ends.to, Some(&by.for_gate()));
         self.note_stranger(ends.to, answer);
         match &answer.refusal {
             None => self.accepted(book, ends, Some(by)),

@@ -2,7 +2,7 @@
 //!
 //! A node also waits if its data folder is a copy (`copy.rs`), or if it was restored and may have rivals (`rivals`).
 //!
-//! The record is kept in the file `group` of the data folder. If it is lost, the node learns it again.
+//! The record is kept in the file `group` of the data folder. If it is lost, the node keeps its identity, and learns the rest again.
 
 mod answers;
 mod away;
