@@ -5,6 +5,7 @@ mod erased;
 mod former_identity;
 mod lasting_identity;
 mod provisional_identity;
+mod second_copy;
 mod two_identities;
 
 use quorate::id::{Index, Slot};

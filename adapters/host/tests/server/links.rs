@@ -126,7 +126,7 @@ pub(crate) fn stop_second(world: &mut World) -> (Computer, Vec<u8>) {
 }
 
 /// Closes each connection that a node opens in three seconds. Returns how many have begun with an introduction, and with the old hello.
-fn hang_up(world: &mut World) -> [usize; 2] {
+pub(crate) fn hang_up(world: &mut World) -> [usize; 2] {
     let mut counts = [0; 2];
     for _ in 0..300 {
         world.pass(10);
