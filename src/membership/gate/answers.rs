@@ -73,7 +73,7 @@ impl Gate {
         has_applied: bool,
     ) -> Result<(), Misfit> {
         if let Some(by) = by {
-            self.doubt_lasting_identity(by);
+            self.doubt_first_leader(by);
             self.compare(book, Some(by), true).map_err(Misfit::Foreign)?;
             let known = self.kept.peers.get(&to);
             let is_other = known.is_some_and(|it| it.incarnation != by.node.incarnation);

@@ -14,7 +14,7 @@
 //! Releases up to 0.1.2 could also give one log two identities. Members that know each other take the smaller one without asking, unless
 //! one of the two is that of a first leader.
 //!
-//! The old hello of version 0.1.0 has no identity. A server with the identity of a first leader sends it only to a member that sends it too.
+//! The old hello of version 0.1.0 has no identity. A server whose identity is not provisional sends it only to a member that sends it too.
 //!
 //! Marks tell the kinds apart. They are a part of the number, so those releases store and send them like any other identity.
 

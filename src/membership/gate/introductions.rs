@@ -28,7 +28,7 @@ impl Gate {
             }
             if let Some(peer) = peer.filter(|it| book.names(it.node.node)) {
                 self.note_founder(book, peer);
-                self.doubt_lasting_identity(peer);
+                self.doubt_first_leader(peer);
             }
             self.compare(book, peer, incarnation == Some(self.me.node.incarnation))?;
         }

@@ -296,9 +296,9 @@ impl Gate {
         self.is_used
     }
 
-    /// Whether this node has the identity of a first leader.
+    /// Whether this node has an identity that is neither a proposal nor provisional.
     pub fn has_lasting_identity(&self) -> bool {
-        self.me.is_founded && self.me.identity.is_some_and(identity::is_of_first_leader)
+        self.me.is_founded && self.me.identity.is_some_and(|it| !identity::is_provisional(it))
     }
 
     /// Draws a provisional identity if this node has none: a program that knew no identities founded the group, or this node has

@@ -119,9 +119,9 @@ impl Gate {
     }
 
     /// Keeps a node with entries and without an identity from taking that of a first leader before it has asked (`identity.rs`).
-    pub(super) fn doubt_lasting_identity(&mut self, peer: &Description) {
-        let is_lasting = peer.is_founded && peer.identity.is_some_and(identity::is_of_first_leader);
-        if is_lasting && self.me.identity.is_none() && self.last.index > Index::ZERO {
+    pub(super) fn doubt_first_leader(&mut self, peer: &Description) {
+        let is_marked = peer.is_founded && peer.identity.is_some_and(identity::is_of_first_leader);
+        if is_marked && self.me.identity.is_none() && self.last.index > Index::ZERO {
             self.ensure_identity();
             self.asks_others = true;
         }

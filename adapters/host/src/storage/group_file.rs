@@ -1,10 +1,11 @@
 //! The file `group`: the identity of a group, and what a node remembers of the other members.
 //!
-//! The file `founded` repeats the identity and the founders, in the same format. An operator may remove a damaged `group`, and a node can
+//! The file `founded` repeats the identity and the founders. An operator may remove a damaged `group`, and a node can
 //! learn the rest of it again. It cannot safely learn the identity again, because two groups may have the same members in their rosters.
 
 use super::platform::{read_if_present, replace_file};
 use super::sealed;
+use crate::disk::folder::IDENTITY;
 use crate::disk::transient::repeat;
 use crate::disk::{self, Disk};
 use crate::sorted::SortedMap;
@@ -36,6 +37,16 @@ pub(crate) struct Kept {
     /// Set for this incarnation once a member has said that this data folder is a copy or was replaced by older data, or the node has given
     /// way to another group. A founder without entries also stores here that it was removed or replaced.
     pub(crate) outdated: Option<String>,
+}
+
+/// What the file `founded` holds.
+#[derive(Serialize, Deserialize)]
+struct Founded {
+    /// The bytes of the file `identity`, which names the node's incarnation. An earlier release leaves `founded` in place when it begins
+    /// another group in the folder.
+    owner: Option<Vec<u8>>,
+    identity: Option<u64>,
+    founders: Vec<NodeId>,
 }
 
 impl Kept {
@@ -89,7 +100,8 @@ pub(crate) fn clear_refusal(disk: &impl Disk) -> Result<(), disk::Error> {
 
 /// The identity in that file, if this node is the only founder of the group and has met no other member.
 pub(crate) fn identity_if_alone(data: &Path, me: NodeId) -> Option<u64> {
-    let kept = kept_in(data)?;
+    // The file `founded` does not say whom the node has met.
+    let kept = decode(read_file_in(data, FILE).ok()??)?;
     let is_alone = kept.peers.keys().all(|it| *it == me)
         && crate::wire::state_limits::nodes(&kept.founders).eq([me]);
     kept.identity.filter(|_| is_alone)
@@ -121,24 +133,29 @@ pub(crate) fn open(disk: &impl Disk) -> Result<Option<Vec<u8>>, disk::Error> {
 
 /// As [`read`], without opening the folder.
 pub(crate) fn read_in(data: &Path) -> Result<Option<Vec<u8>>, disk::Error> {
+    read_with(|name| read_file_in(data, name))
+}
+
+fn read_file_in(data: &Path, name: &str) -> Result<Option<Vec<u8>>, disk::Error> {
     use io::ErrorKind::{NotADirectory, NotFound};
-    read_with(|name| {
-        let path = data.join(name);
-        match repeat(|| std::fs::read(&path)) {
-            Ok(bytes) => Ok(Some(bytes)),
-            Err(error) if matches!(error.kind(), NotFound | NotADirectory) => Ok(None),
-            Err(error) => Err(disk::Error::new("read", path.display().to_string(), error)),
-        }
-    })
+    let path = data.join(name);
+    match repeat(|| std::fs::read(&path)) {
+        Ok(bytes) => Ok(Some(bytes)),
+        Err(error) if matches!(error.kind(), NotFound | NotADirectory) => Ok(None),
+        Err(error) => Err(disk::Error::new("read", path.display().to_string(), error)),
+    }
 }
 
 fn read_with(
     read: impl Fn(&str) -> Result<Option<Vec<u8>>, disk::Error>,
 ) -> Result<Option<Vec<u8>>, disk::Error> {
-    match checked(read(FILE)?)? {
-        Some(bytes) => Ok(Some(bytes)),
-        None => Ok(read(FOUNDED)?.filter(|it| sealed::decode::<Kept>(it).is_some())),
+    if let Some(bytes) = checked(read(FILE)?)? {
+        return Ok(Some(bytes));
     }
+    let Some(founded) = read(FOUNDED)?.and_then(|it| sealed::decode(&it)) else { return Ok(None) };
+    let Founded { owner, identity, founders } = founded;
+    let is_own = owner == read(IDENTITY)?;
+    Ok(is_own.then(|| encode(&Kept { identity, founders, ..Kept::default() })))
 }
 
 fn checked(bytes: Option<Vec<u8>>) -> Result<Option<Vec<u8>>, disk::Error> {
@@ -169,10 +186,13 @@ pub(crate) fn write(disk: &impl Disk, bytes: &[u8]) -> Result<(), disk::Error> {
 /// Writes the identity and the founders of this content to `founded`, unless that file has them.
 fn repeat_identity(disk: &impl Disk, bytes: &[u8]) -> Result<(), disk::Error> {
     let Kept { identity, founders, .. } = sealed::decode(bytes).unwrap_or_default();
-    let wanted = encode(&Kept { identity, founders, ..Kept::default() });
-    let is_current = match read_if_present(disk, FOUNDED, LONGEST)? {
-        Some(stored) => stored == wanted,
-        None => identity.is_none(),
+    let owner = read_if_present(disk, IDENTITY, LONGEST)?;
+    let wanted = sealed::encode(&Founded { owner, identity, founders });
+    let is_current = match read_if_present(disk, FOUNDED, LONGEST) {
+        Ok(Some(stored)) => stored == wanted,
+        Ok(None) => identity.is_none(),
+        // A new file mends that.
+        Err(_) => false,
     };
     if is_current { Ok(()) } else { replace_file(disk, (FOUNDED, FOUNDED_TEMPORARY), &wanted) }
 }
