@@ -303,7 +303,7 @@ impl Gate {
 
     /// Draws a provisional identity if this node has none: a program that knew no identities founded the group, or this node has
     /// lost its identity.
-    pub fn ensure_identity(&mut self) {
+    fn ensure_identity(&mut self) {
         if self.me.identity.is_none() && self.number.is_some() {
             self.me.identity = self.number.map(identity::provisional);
             self.has_changed = true;
