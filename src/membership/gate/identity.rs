@@ -14,7 +14,9 @@
 //! Releases up to 0.1.2 could also give one log two identities. Members that know each other take the smaller one without asking, unless
 //! one of the two is that of a first leader.
 //!
-//! The old hello of version 0.1.0 has no identity. A server whose identity is not provisional sends it only to a member that sends it too.
+//! The old hello of version 0.1.0 has no identity. A server with a lasting identity sends it only to a member that sends it too.
+//! The argument above does not cover the legacy host, or a server without a lasting identity. They send it to any member that closes
+//! two connections in a row.
 //!
 //! Marks tell the kinds apart. They are a part of the number, so those releases store and send them like any other identity.
 

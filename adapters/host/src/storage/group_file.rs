@@ -117,12 +117,13 @@ pub(crate) fn decode(bytes: Vec<u8>) -> Option<Kept> {
     sealed::decode(&bytes)
 }
 
-/// The content of the file, if there is one. A node does not start after an error, because the file may hold a refusal.
+/// The content of the file, or else the part of it that `founded` has. A node does not start after an error, because the file may
+/// hold a refusal.
 pub(crate) fn read(disk: &impl Disk) -> Result<Option<Vec<u8>>, disk::Error> {
     read_with(|name| read_if_present(disk, name, LONGEST))
 }
 
-/// The same for a node that starts. It also renews `founded`, which an earlier release or a crash may have left behind.
+/// The same for a node that starts. The node also rewrites `founded` if that differs, as it may after a crash or an earlier release.
 pub(crate) fn open(disk: &impl Disk) -> Result<Option<Vec<u8>>, disk::Error> {
     let bytes = read(disk)?;
     if let Some(bytes) = &bytes {
@@ -191,7 +192,7 @@ fn repeat_identity(disk: &impl Disk, bytes: &[u8]) -> Result<(), disk::Error> {
     let is_current = match read_if_present(disk, FOUNDED, LONGEST) {
         Ok(Some(stored)) => stored == wanted,
         Ok(None) => identity.is_none(),
-        // A new file mends that.
+        // The node replaces a copy that it cannot read.
         Err(_) => false,
     };
     if is_current { Ok(()) } else { replace_file(disk, (FOUNDED, FOUNDED_TEMPORARY), &wanted) }

@@ -168,7 +168,7 @@ fn end_after_removal(files: &[&str]) {
     assert!(world[3].stopped.is_some(), "{}", world.logs());
 }
 
-/// Version 0.1.2 writes no file `founded`. The node starts once with this version, and meets nobody.
+/// A server of version 0.1.2 writes no file `founded`. Node 3 starts once with this version, while it reaches no other member.
 #[test]
 fn a_member_keeps_its_identity_without_its_file_after_an_upgrade() {
     let mut world = served(3);
