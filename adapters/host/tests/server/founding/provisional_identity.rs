@@ -123,6 +123,24 @@ fn a_member_without_its_file_forms_a_majority_with_members_that_joined_while_it_
     }
 }
 
+/// No log shows that node 3 is of this group, and the rosters differ. So it needs the word of both members that it knows.
+#[test]
+fn a_member_without_its_identity_and_with_an_old_roster_returns_once_most_others_confirm() {
+    let mut world = served(3);
+    remove_files(&world.kill(3), WITH_IDENTITY);
+    world.pass(2_000);
+    join(&mut world, 4);
+    join(&mut world, 5);
+    compact(&mut world);
+    world.restart(1);
+    world.kill(2);
+    world.start(3);
+    world.pass(4_000);
+    assert_ne!(identity(&mut world, 3), identity(&mut world, 1), "{}", world.logs());
+    world.start(2);
+    assert_united(&mut world, &[1, 2, 3, 4, 5], "an old roster");
+}
+
 /// Node 3 first starts while node 2 is down, so the roster of node 2 lacks its disk.
 #[test]
 fn a_member_without_its_file_forms_a_majority_with_a_late_founder() {
@@ -221,7 +239,14 @@ fn a_member_without_its_file_stays_out_of_a_second_group_with_a_provisional_iden
 /// the disks that they have met, so nodes 1 and 3 have each other in their rosters.
 #[test]
 fn a_member_without_its_file_stays_out_of_a_second_group_that_has_it_in_its_roster() {
-    for (compacts, forgets) in [(false, true), (true, false), (true, true)] {
+    let cases = [
+        (false, GROUP_FILE),
+        (false, WITH_IDENTITY),
+        (true, &[]),
+        (true, GROUP_FILE),
+        (true, WITH_IDENTITY),
+    ];
+    for (compacts, lost) in cases {
         let mut world = World::new(THREE);
         link_only(&mut world, &[(1, 3)]);
         [1, 3].into_iter().for_each(|id| start_with_timeout(&mut world, id, 150, computer(id)));
@@ -247,14 +272,12 @@ fn a_member_without_its_file_stays_out_of_a_second_group_that_has_it_in_its_rost
             let computer = world.kill(id);
             start_with_timeout(&mut world, id, millis, computer);
         }
-        if forgets {
-            forget(&first);
-        }
+        remove_files(&first, lost);
         world.cuts.clear();
         world.start(1);
         world.pass(4_000);
         let after = commit(&world, 1);
-        let case = format!("compacts: {compacts}, forgets: {forgets}");
+        let case = format!("compacts: {compacts}, lost: {lost:?}");
         assert!(after <= before, "{case}: from {before} to {after}{}", world.logs());
         assert_ne!(identity(&mut world, 1), identity(&mut world, 3), "{case}{}", world.logs());
     }
