@@ -61,8 +61,12 @@ impl Name {
     #[must_use]
     #[inline]
     pub fn as_str(&self) -> &str {
-        let bytes = self.bytes.get(..usize::from(self.length)).unwrap_or_default();
-        core::str::from_utf8(bytes).unwrap_or_default()
+        core::str::from_utf8(self.as_bytes()).unwrap_or_default()
+    }
+
+    #[inline]
+    fn as_bytes(&self) -> &[u8] {
+        self.bytes.get(..usize::from(self.length)).unwrap_or_default()
     }
 }
 
@@ -109,7 +113,7 @@ impl core::error::Error for BadName {}
 impl Codec for Name {
     fn encode<S: Sink + ?Sized>(&self, sink: &mut S) -> Result<(), NoRoom> {
         self.length.encode(sink)?;
-        sink.put(self.as_str().as_bytes())
+        sink.put(self.as_bytes())
     }
     fn decode(bytes: &mut &[u8]) -> Result<Self, Malformed> {
         let length = u8::decode(bytes)?;
