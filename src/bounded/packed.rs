@@ -62,7 +62,10 @@ mod on_heap {
             } else if let Some(page) = self.pages.last_mut().filter(|it| it.len() < PAGE) {
                 page.push(item);
             } else {
-                self.pages.push(alloc::vec![item]);
+                // A set that has filled one page in order usually fills the next one too.
+                let mut page = Vec::with_capacity(if self.pages.is_empty() { 1 } else { PAGE });
+                page.push(item);
+                self.pages.push(page);
             }
             self.len = self.len.saturating_add(1);
             true
