@@ -25,8 +25,9 @@
 //! rule, neither side might have a quorum.
 //!
 //! A node with a provisional identity may have neither its first entry nor the list of founders. So it also takes the identity of a node
-//! that has applied an entry, if they have the same log, or if their [majorities intersect](Gate::shares_majorities). It is not enough
-//! that each of the two has the other in its roster, because a leader also enters the disks of founders that it has only met.
+//! that has applied an entry, if they have the same log, or if its roster has that node and that node knows every disk in its roster.
+//! A second group needs a founder whose disk was erased, and it does not know the former disk. It is not enough that each of the two
+//! nodes has the other in its roster, because a leader also enters the disks of founders that it has only met.
 
 use super::{Book, Description, Entry, FirstTerms, Gate, identity};
 use crate::StateMachine;
@@ -160,19 +161,6 @@ impl Gate {
         self.beginning.terms.begins_like(&progress.first_terms) && self.is_acquainted(known)
     }
 
-    /// Whether each majority of this node's roster has a disk with the identity of a node that knows these members. Such a majority has
-    /// stored this node's entries and has kept their identity, so the two nodes are then of one group. There are two proofs:
-    ///
-    /// - Both rosters have the same disks, so a majority of them has that identity too.
-    /// - Most of the other members in this node's roster say that they have that identity.
-    fn shares_majorities<A>(&self, book: &Book<A>, by: &Description, known: &[MemberId]) -> bool {
-        let has_same_roster =
-            known.len() == book.page.members.len() && known.iter().all(|it| book.knows(*it));
-        let confirms = |it: &&Description| it.identity == by.identity && book.knows(it.node);
-        let said = book.others().filter_map(|(_, it)| self.founders_said.get(&it.node));
-        has_same_roster || said.filter(confirms).count() > book.others().count() / 2
-    }
-
     /// Takes the identity of a node that knows these members, if the rules of this module hold. Returns whether it has.
     pub fn follow_founders<A>(
         &mut self,
@@ -188,7 +176,8 @@ impl Gate {
         let is_known = is_mutual || (self.is_strict && known.contains(&self.me.node));
         let is_provisional = self.me.identity.is_some_and(identity::is_provisional);
         let has_same_log = self.has_same_log(progress, known);
-        let is_related = has_same_log || (is_mutual && self.shares_majorities(book, by, known));
+        let knows_all = self.known_members(book).all(|it| known.contains(&it));
+        let is_related = has_same_log || (is_mutual && knows_all);
         let regains = is_provisional && is_related && progress.has_applied;
         let is_behind = if book.page.as_of == Index::ZERO {
             self.is_overtaken(by, progress, known)

@@ -3,7 +3,7 @@
 mod apart;
 mod erased;
 mod former_identity;
-mod intersecting;
+mod known_disks;
 mod lasting_identity;
 mod provisional_identity;
 mod second_copy;

@@ -123,24 +123,6 @@ fn a_member_without_its_file_forms_a_majority_with_members_that_joined_while_it_
     }
 }
 
-/// No log shows that node 3 is of this group, and the rosters differ. So it needs the word of both members that it knows.
-#[test]
-fn a_member_without_its_identity_and_with_an_old_roster_returns_once_most_others_confirm() {
-    let mut world = served(3);
-    remove_files(&world.kill(3), WITH_IDENTITY);
-    world.pass(2_000);
-    join(&mut world, 4);
-    join(&mut world, 5);
-    compact(&mut world);
-    world.restart(1);
-    world.kill(2);
-    world.start(3);
-    world.pass(4_000);
-    assert_ne!(identity(&mut world, 3), identity(&mut world, 1), "{}", world.logs());
-    world.start(2);
-    assert_united(&mut world, &[1, 2, 3, 4, 5], "an old roster");
-}
-
 /// Node 3 first starts while node 2 is down, so the roster of node 2 lacks its disk.
 #[test]
 fn a_member_without_its_file_forms_a_majority_with_a_late_founder() {

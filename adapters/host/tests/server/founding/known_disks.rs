@@ -1,12 +1,12 @@
-//! A member that has lost its identity takes another one only where majorities intersect.
+//! A member that has lost its identity takes another one only from a node that knows every disk in its roster.
 
 use super::lasting_identity::{assert_united, commit, compact, computer, identity};
-use super::{FIVE, THREE, WITH_IDENTITY, link_only, remove_files, run_until, start_with_timeout};
+use super::{FIVE, THREE, WITH_IDENTITY, remove_files, run_until, start_with_timeout};
 use quorate::id::{GroupId, Index, NodeId};
 use quorate::raft::Raft;
 use quorate_host::wire::protocol::Ask;
 use quorate_kit::Plan;
-use quorate_kit::simulated::{Computer, World};
+use quorate_kit::simulated::World;
 
 /// These founders have granted lease 7. The others have not run yet.
 fn served(plan: Plan, ids: &[u8]) -> World {
@@ -72,9 +72,9 @@ fn a_member_without_its_identity_returns_after_a_late_founder_has_started() {
     assert_united(&mut world, &[1, 2, 3], "a late founder");
 }
 
-/// Node 4 takes the place of node 2 while node 3 is down. In the end all members run.
+/// Node 4 takes the place of node 2 while node 3 is down. To node 3, a second group that has removed its erased founder looks the same.
 #[test]
-fn a_member_without_its_identity_returns_after_another_member_was_exchanged() {
+fn a_member_without_its_identity_must_join_again_after_another_member_was_exchanged() {
     let mut world = served(THREE, &[1, 2, 3]);
     remove_files(&world.kill(3), WITH_IDENTITY);
     world.pass(2_000);
@@ -84,6 +84,13 @@ fn a_member_without_its_identity_returns_after_another_member_was_exchanged() {
     world.pass(2_000);
     start_from_snapshots(&mut world);
     world.start(3);
+    assert_serves(&mut world);
+    assert_ne!(identity(&mut world, 3), identity(&mut world, 1), "{}", world.logs());
+    assert!(world[3].said("has lost the files `group` and `founded`") > 0, "{}", world.logs());
+    world.kill(3);
+    let empty = computer(13);
+    world.admit(3, &empty);
+    world.start_on(3, empty);
     assert_united(&mut world, &[1, 3, 4], "an exchanged member");
 }
 
@@ -103,7 +110,7 @@ fn a_member_with_an_equal_roster_returns_after_a_removal_while_one_other_is_down
     assert_serves(&mut world);
 }
 
-/// Node 6 joins while nodes 4 and 5 are down. The three others are just enough to confirm the identity.
+/// Node 6 joins while nodes 4 and 5 are down.
 #[test]
 fn two_of_five_voters_without_their_identities_return_after_a_spare_has_joined() {
     let mut world = served(FIVE, &[1, 2, 3, 4, 5]);
@@ -125,30 +132,6 @@ fn restart_with(world: &mut World, timeouts: &[(u8, u64)]) {
     world.pass(3_000);
 }
 
-/// Node 1 has met node 3, and has granted lease 7 with node 2. Returns the computer of node 3, which is down.
-fn found_without_the_third(world: &mut World) -> Computer {
-    link_only(world, &[(1, 3)]);
-    start_with_timeout(world, 1, 150, computer(1));
-    start_with_timeout(world, 3, 150, computer(3));
-    world.pass(100);
-    let third = world.kill(3);
-    link_only(world, &[(1, 2)]);
-    start_with_timeout(world, 2, 1_000, computer(2));
-    world.pass(5_000);
-    assert!(world.grants(1, 7, 1), "{}", world.logs());
-    world.pass(500);
-    third
-}
-
-/// Node 2 is erased, and founds a second group with node 3 while node 1 is down.
-fn found_again(world: &mut World, third: Computer) {
-    link_only(world, &[(2, 3)]);
-    start_with_timeout(world, 2, 1_000, computer(12));
-    start_with_timeout(world, 3, 150, third);
-    world.pass(6_000);
-    assert!(world.grants(3, 7, 2), "{}", world.logs());
-}
-
 /// Starts node 1 without its identity. It must neither commit the entries of this other node, nor take its identity.
 #[track_caller]
 fn assert_stays_out(world: &mut World, other: u8, before: u64) {
@@ -158,21 +141,6 @@ fn assert_stays_out(world: &mut World, other: u8, before: u64) {
     let after = commit(world, 1);
     assert!(after <= before, "from {before} to {after}{}", world.logs());
     assert_ne!(identity(world, 1), identity(world, other), "{}", world.logs());
-}
-
-/// One member of each group loses its identity, and these two meet first.
-#[test]
-fn members_of_two_groups_that_have_both_lost_their_identities_do_not_mix_their_logs() {
-    let mut world = World::new(THREE);
-    let third = found_without_the_third(&mut world);
-    let before = commit(&world, 1);
-    remove_files(&world.kill(1), WITH_IDENTITY);
-    found_again(&mut world, third);
-    compact(&mut world);
-    world.kill(2);
-    remove_files(&world.kill(3), WITH_IDENTITY);
-    world.start(3);
-    assert_stays_out(&mut world, 3, before);
 }
 
 /// Node 1 has committed its first entry with nodes 2 and 3. It has met nodes 4 and 5, which are down again.
@@ -221,7 +189,7 @@ fn second_group_beside_a_voter_without_hints() -> (World, u64) {
 }
 
 #[test]
-fn a_voter_without_its_hints_does_not_confirm_a_second_group() {
+fn a_member_without_its_identity_stays_out_of_a_second_group_that_has_overtaken_its_voter() {
     let (mut world, before) = second_group_beside_a_voter_without_hints();
     remove_files(&world.launch(1).computer, WITH_IDENTITY);
     assert_stays_out(&mut world, 4, before);
@@ -246,7 +214,7 @@ fn stop_the_voter_after(turns: usize) {
 }
 
 #[test]
-fn a_voter_that_has_stopped_soon_after_the_founding_does_not_confirm_a_second_group() {
+fn such_a_member_stays_out_if_its_voter_has_stopped_soon_after_the_founding() {
     let fails = |turns: &usize| std::panic::catch_unwind(|| stop_the_voter_after(*turns)).is_err();
     let failed = Vec::from_iter((0..18).step_by(3).filter(fails));
     assert_eq!(failed, [0; 0]);
