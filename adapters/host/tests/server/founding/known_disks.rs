@@ -72,9 +72,9 @@ fn a_member_without_its_identity_returns_after_a_late_founder_has_started() {
     assert_united(&mut world, &[1, 2, 3], "a late founder");
 }
 
-/// Node 4 takes the place of node 2 while node 3 is down. To node 3, a second group that has removed its erased founder looks the same.
+/// Node 4 takes the place of node 2 while node 3 is down. The roster still lists the removed disk.
 #[test]
-fn a_member_without_its_identity_must_join_again_after_another_member_was_exchanged() {
+fn a_member_without_its_identity_returns_after_another_member_was_exchanged() {
     let mut world = served(THREE, &[1, 2, 3]);
     remove_files(&world.kill(3), WITH_IDENTITY);
     world.pass(2_000);
@@ -84,13 +84,6 @@ fn a_member_without_its_identity_must_join_again_after_another_member_was_exchan
     world.pass(2_000);
     start_from_snapshots(&mut world);
     world.start(3);
-    assert_serves(&mut world);
-    assert_ne!(identity(&mut world, 3), identity(&mut world, 1), "{}", world.logs());
-    assert!(world[3].said("has lost the files `group` and `founded`") > 0, "{}", world.logs());
-    world.kill(3);
-    let empty = computer(13);
-    world.admit(3, &empty);
-    world.start_on(3, empty);
     assert_united(&mut world, &[1, 3, 4], "an exchanged member");
 }
 
@@ -193,6 +186,7 @@ fn a_member_without_its_identity_stays_out_of_a_second_group_that_has_overtaken_
     let (mut world, before) = second_group_beside_a_voter_without_hints();
     remove_files(&world.launch(1).computer, WITH_IDENTITY);
     assert_stays_out(&mut world, 4, before);
+    assert!(world[1].said("has lost the files `group` and `founded`") > 0, "{}", world.logs());
 }
 
 #[test]
