@@ -1,6 +1,7 @@
 //! A first leader whose entries have reached no other founder.
 
 mod apart;
+mod changed_roster;
 mod erased;
 mod former_identity;
 mod known_disks;

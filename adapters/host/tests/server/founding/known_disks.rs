@@ -9,7 +9,7 @@ use quorate_kit::Plan;
 use quorate_kit::simulated::World;
 
 /// These founders have granted lease 7. The others have not run yet.
-fn served(plan: Plan, ids: &[u8]) -> World {
+pub(super) fn served(plan: Plan, ids: &[u8]) -> World {
     let mut world = World::new(plan);
     for id in ids {
         world.start_on(*id, computer(*id));
@@ -21,20 +21,20 @@ fn served(plan: Plan, ids: &[u8]) -> World {
 }
 
 /// Compacts the logs and restarts the nodes that run, so no first entry shows their group any more.
-fn start_from_snapshots(world: &mut World) {
+pub(super) fn start_from_snapshots(world: &mut World) {
     compact(world);
     world.restart_each(world.started());
     world.pass(3_000);
 }
 
-fn join(world: &mut World, id: u8) {
+pub(super) fn join(world: &mut World, id: u8) {
     let computer = computer(id);
     world.admit(id, &computer);
     world.start_on(id, computer);
     world.pass(2_000);
 }
 
-fn leave(world: &mut World, id: u8) {
+pub(super) fn leave(world: &mut World, id: u8) {
     let node = NodeId::new(id.into());
     world.ask_leader(Ask::Leave { node });
     world.pass(3_000);
@@ -42,7 +42,7 @@ fn leave(world: &mut World, id: u8) {
 
 /// The nodes that run must elect a leader that grants a new lease, but not lease 7.
 #[track_caller]
-fn assert_serves(world: &mut World) {
+pub(super) fn assert_serves(world: &mut World) {
     world.pass(10_000);
     let leader = world.leader_in(GroupId::ZERO);
     let leader = leader.unwrap_or_else(|| panic!("no leader{}", world.logs()));
@@ -117,7 +117,7 @@ fn two_of_five_voters_without_their_identities_return_after_a_spare_has_joined()
 }
 
 /// Restarts nodes with these election timeouts.
-fn restart_with(world: &mut World, timeouts: &[(u8, u64)]) {
+pub(super) fn restart_with(world: &mut World, timeouts: &[(u8, u64)]) {
     for (id, millis) in timeouts {
         let computer = world.kill(*id);
         start_with_timeout(world, *id, *millis, computer);
@@ -127,7 +127,7 @@ fn restart_with(world: &mut World, timeouts: &[(u8, u64)]) {
 
 /// Starts node 1 without its identity. It must neither commit the entries of this other node, nor take its identity.
 #[track_caller]
-fn assert_stays_out(world: &mut World, other: u8, before: u64) {
+pub(super) fn assert_stays_out(world: &mut World, other: u8, before: u64) {
     world.cuts.clear();
     world.start(1);
     world.pass(6_000);

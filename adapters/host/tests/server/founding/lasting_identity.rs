@@ -235,7 +235,7 @@ fn nodes_of_one_log_keep_one_identity_through_random_foundings() {
 }
 
 /// Lets a node join with an empty disk, in place of its incarnation in the roster.
-fn replace(world: &mut World, id: u8) {
+pub(super) fn replace(world: &mut World, id: u8) {
     let config = config_of(quorate_kit::Kind::Raft.founders(0), id);
     let computer = computer(100 + id);
     let mut joining = computer.joining(&config.clone().into_raft());
