@@ -25,9 +25,10 @@
 //! rule, neither side might have a quorum.
 //!
 //! A node with a provisional identity may have neither its first entry nor the list of founders. So it also takes the identity of a node
-//! that has applied an entry, if they have the same log, or if its roster has that node and that node knows every disk in its roster.
-//! A second group needs a founder whose disk was erased, and it does not know the former disk. It is not enough that each of the two
-//! nodes has the other in its roster, because a leader also enters the disks of founders that it has only met.
+//! that has applied an entry, if they have the same log, or if each of the two has the other in its roster. Two groups can have such
+//! rosters too, because a leader also enters the disks of founders that it has only met. So the peer must not [dispute](disputes) a disk
+//! in this node's roster. That is no proof: a second group can also arise from an image of a disk, or before the roster has that disk.
+//! A host therefore keeps a second copy of the identity, and a strict founding rules out the second group.
 
 use super::{Book, Description, Entry, FirstTerms, Gate, identity};
 use crate::StateMachine;
@@ -176,8 +177,8 @@ impl Gate {
         let is_known = is_mutual || (self.is_strict && known.contains(&self.me.node));
         let is_provisional = self.me.identity.is_some_and(identity::is_provisional);
         let has_same_log = self.has_same_log(progress, known);
-        let knows_all = self.known_members(book).all(|it| known.contains(&it));
-        let is_related = has_same_log || (is_mutual && knows_all);
+        let is_disputed = book.others().any(|(_, entry)| disputes(known, entry));
+        let is_related = has_same_log || (is_mutual && !is_disputed);
         let regains = is_provisional && is_related && progress.has_applied;
         let is_behind = if book.page.as_of == Index::ZERO {
             self.is_overtaken(by, progress, known)
@@ -215,4 +216,12 @@ impl Gate {
         let longer = if is_tie { 1 << changes } else { 0 };
         is_ahead && is_related && now >= keeps_until.after(election_timeout.times(longer))
     }
+}
+
+/// Whether a peer knows another disk for this member, and not the one in the entry. A second group does so for its erased founder. A
+/// group that has replaced the disk knows both, because it keeps the former one until all members know of the removal.
+fn disputes<A>(known: &[MemberId], entry: &Entry<A>) -> bool {
+    let Some(incarnation) = entry.incarnation else { return false };
+    let member = MemberId { node: entry.node, incarnation };
+    !known.contains(&member) && known.iter().any(|it| it.node == entry.node)
 }

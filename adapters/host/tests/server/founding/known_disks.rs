@@ -1,4 +1,4 @@
-//! A member that has lost its identity takes another one only from a node that knows every disk in its roster.
+//! A member that has lost its identity takes none from a node that disputes a disk in its roster.
 
 use super::lasting_identity::{assert_united, commit, compact, computer, identity};
 use super::{FIVE, THREE, WITH_IDENTITY, remove_files, run_until, start_with_timeout};
@@ -72,7 +72,7 @@ fn a_member_without_its_identity_returns_after_a_late_founder_has_started() {
     assert_united(&mut world, &[1, 2, 3], "a late founder");
 }
 
-/// Node 4 takes the place of node 2 while node 3 is down. The roster still lists the removed disk.
+/// Node 4 takes the place of node 2 while node 3 is down.
 #[test]
 fn a_member_without_its_identity_returns_after_another_member_was_exchanged() {
     let mut world = served(THREE, &[1, 2, 3]);
@@ -127,7 +127,7 @@ pub(super) fn restart_with(world: &mut World, timeouts: &[(u8, u64)]) {
 
 /// Starts node 1 without its identity. It must neither commit the entries of this other node, nor take its identity.
 #[track_caller]
-pub(super) fn assert_stays_out(world: &mut World, other: u8, before: u64) {
+fn assert_stays_out(world: &mut World, other: u8, before: u64) {
     world.cuts.clear();
     world.start(1);
     world.pass(6_000);
@@ -186,7 +186,6 @@ fn a_member_without_its_identity_stays_out_of_a_second_group_that_has_overtaken_
     let (mut world, before) = second_group_beside_a_voter_without_hints();
     remove_files(&world.launch(1).computer, WITH_IDENTITY);
     assert_stays_out(&mut world, 4, before);
-    assert!(world[1].said("has lost the files `group` and `founded`") > 0, "{}", world.logs());
 }
 
 #[test]

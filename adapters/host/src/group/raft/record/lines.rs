@@ -15,9 +15,6 @@ const MOST_LOGGED: usize = 64;
 pub(super) const RUNS_WITH_OLDER: &str =
     "runs with a copy of a data folder, or with older data than before";
 
-const OR_LOST_IDENTITY: &str =
-    ", or if this node has lost the files `group` and `founded` and does not return by itself";
-
 impl GroupRecord {
     /// A refusal as one line, with what to do. It follows the name of the node that refused.
     pub(super) fn explain(&self, by: Option<&Description>, refusal: &Refusal) -> String {
@@ -26,11 +23,10 @@ impl GroupRecord {
         match refusal {
             Refusal::OtherGroup => format!(
                 "it belongs to another group with the same number (identity {}, here {}); if the group was recovered \
-                 or restored without this node{}, let it join with an empty data folder; otherwise give each group a \
+                 or restored without this node, let it join with an empty data folder; otherwise give each group a \
                  number of its own, and check the address",
                 number(by.and_then(|by| by.identity)),
-                number(self.gate.me.identity),
-                if self.gate.has_lasting_identity() { "" } else { OR_LOST_IDENTITY }
+                number(self.gate.me.identity)
             ),
             Refusal::OtherFounders if self.gate.me.is_founded && by.is_some_and(|by| by.is_founded) => {
                 crate::wire::state_limits::of_joined(by.map_or(&[], |by| &by.founders), &self.gate.me.founders)
