@@ -12,10 +12,17 @@ use crate::limits::VALUES;
 /// One part in so many of the records is forgotten at a time.
 const BATCHES: usize = 1_024;
 
+/// A value that an actor has removed with its change at this timestamp.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+struct Record {
+    stamp: Stamp,
+    removed: Dot,
+}
+
 /// The newest removals.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct History {
-    records: PackedSet<(Key, Dot), VALUES>,
+    records: PackedSet<Actor, Record, VALUES>,
     /// The records of changes up to here may be missing.
     pub(super) forgotten: VersionVector,
     most: usize,
@@ -61,14 +68,14 @@ impl History {
     }
 
     pub(super) fn take_back(&mut self, by: Dot, removed: Dot) {
-        self.records.remove(&(by.key(), removed));
+        self.records.remove(by.actor, Record { stamp: by.stamp, removed });
     }
 
     pub(super) fn record(&mut self, by: Dot, removed: Dot) {
         if self.records.len() >= self.most {
             self.forget_oldest();
         }
-        self.records.insert((by.key(), removed));
+        self.records.insert(by.actor, Record { stamp: by.stamp, removed });
     }
 
     /// The records of an actor's changes after a timestamp.
@@ -88,8 +95,9 @@ impl History {
         })
     }
 
-    fn from(&self, key: Key) -> impl Iterator<Item = (Dot, Dot)> {
-        self.records.iter_from(&(key, Dot::FIRST)).map(|(by, removed)| (Dot::of(*by), *removed))
+    fn from(&self, (actor, stamp): Key) -> impl Iterator<Item = (Dot, Dot)> {
+        let records = self.records.iter_from(actor, Record { stamp, removed: Dot::FIRST });
+        records.map(|(actor, it)| (Dot { stamp: it.stamp, actor }, it.removed))
     }
 
     fn forget_oldest(&mut self) {
@@ -100,7 +108,7 @@ impl History {
         let Some(Dot { actor, .. }) = oldest else { return };
         for _ in 0..self.most.div_ceil(BATCHES) {
             let Some((by, removed)) = self.after(actor, Stamp::ZERO).next() else { break };
-            self.records.remove(&(by.key(), removed));
+            self.take_back(by, removed);
             self.forgotten.raise(actor, by.stamp);
         }
     }
@@ -118,9 +126,9 @@ impl Codec for History {
         let (most, (is_copy, forgotten)) = (u32::decode(bytes)? as usize, Codec::decode(bytes)?);
         let (mut history, mut last) = (Self { forgotten, most, is_copy, ..Self::new() }, None);
         Dots::decode_removals(bytes, |(by, removed)| {
-            let record = (by.key(), removed);
-            let rises = last.replace(record) < Some(record);
-            if rises && history.records.insert(record) { Ok(()) } else { Err(Malformed) }
+            let record = Record { stamp: by.stamp, removed };
+            let rises = last.replace((by.actor, record)) < Some((by.actor, record));
+            if rises && history.records.insert(by.actor, record) { Ok(()) } else { Err(Malformed) }
         })?;
         let is_sound = (history.records.len().max(1)..=VALUES).contains(&most);
         if is_sound { Ok(history) } else { Err(Malformed) }
