@@ -14,6 +14,8 @@ const EACH: usize = 16;
 /// A group is aged after so many additions by so many sessions. It then has the most records of removals, and nearly the most sessions.
 const AGE: usize = 100_000;
 const SESSIONS: usize = 1_000;
+/// The ratio of a single turn varies by a fifth on a shared machine.
+const TURNS_OF_JETSTREAM: usize = 3;
 
 /// So many tasks in each group add to a counter.
 async fn tasks(nodes: &Nodes, groups: usize, each: usize) -> Result<Load<'_>, Failed> {
@@ -136,10 +138,15 @@ pub(super) async fn beside_jetstream(
     under_way: &[usize],
 ) -> Result<(), Failed> {
     for &each in under_way {
-        let before = rate_of_three(run, groups, each).await?;
-        let theirs = rate_of_jetstream(run, groups, each)?;
-        let after = rate_of_three(run, groups, each).await?;
-        let ours = f64::midpoint(before, after);
+        let mut before = rate_of_three(run, groups, each).await?;
+        let mut ours = 0.0;
+        let mut theirs = 0.0;
+        for _ in 0..TURNS_OF_JETSTREAM {
+            theirs += rate_of_jetstream(run, groups, each)?;
+            let after = rate_of_three(run, groups, each).await?;
+            ours += f64::midpoint(before, after);
+            before = after;
+        }
         conclude("rate of three nodes, of JetStream's", ours / theirs, "at least 2.5");
     }
     Ok(())
