@@ -323,7 +323,8 @@ fn without_quorum(number: u64) -> u64 {
 }
 
 pub(super) fn bytes_of(value: &impl Codec) -> Vec<u8> {
-    let mut bytes = Vec::new();
+    // The record of a usual change fits, so its vector is not moved while it grows.
+    let mut bytes = Vec::with_capacity(256);
     // A vector takes any number of bytes.
     let _ = value.encode(&mut bytes);
     bytes
