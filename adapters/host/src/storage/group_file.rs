@@ -1,7 +1,7 @@
 //! The file `group`: the identity of a group, and what a node remembers of the other members.
 //!
 //! The file `founded` repeats the identity and the founders. An operator may remove a damaged `group`, and a node can
-//! learn the rest of it again. It learns the identity only from members that prove to be of its group, and those may be down.
+//! learn the rest of it again. It cannot safely learn the identity again, because no comparison of rosters proves that a peer is of its group.
 
 use super::platform::{read_if_present, replace_file};
 use super::sealed;

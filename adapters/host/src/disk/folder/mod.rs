@@ -4,7 +4,7 @@
 //! lock        exclusively locked while a process has the folder open
 //! identity    a few lines of text: data format, group, node, incarnation, the node's membership in the group
 //!             once it has one, and a checksum
-//! members     the last known addresses of the other members: only hints, losing them does no harm
+//! members     the last known addresses of the other members, and the last applied entry
 //! begun       says that the node has a log
 //! origin      tells the folder from a copy of it
 //! <name>/     one subfolder for each disk that the node uses

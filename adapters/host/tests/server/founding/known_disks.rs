@@ -171,7 +171,7 @@ fn found_again_beside_the_third(world: &mut World) -> u64 {
     before
 }
 
-/// Node 3 has stored lease 7, and then loses its file `members`, which holds only hints.
+/// Node 3 has stored lease 7, and then loses its file `members`, so it does not know that it has applied an entry.
 fn second_group_beside_a_voter_without_hints() -> (World, u64) {
     let mut world = commit_with_three_of_five();
     assert!(world.grants(1, 7, 1), "{}", world.logs());
